@@ -245,5 +245,7 @@ STRATEGY_MODES: Final = Feature(22, "0.7.0")
 """Sessions have the variable ``nodedb.strategies``."""
 PAST_READERS: Final = Feature(22, "0.7.0")
 """Definitions may name the predefined role pg_read_past."""
+VERSIONED_CTIDS: Final = Feature(22, "0.7.0")
+"""A ``ctid`` names a version of its row, and a row's stamp may have that version's serial."""
 CORRECTED_EXPRESSIONS: Final = Feature(22, "0.7.0")
 """Inlined functions and anonymous rows have PostgreSQL's collations in stored keys."""

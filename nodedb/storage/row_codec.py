@@ -38,7 +38,7 @@ from msgspec.msgpack import Ext
 from nodedb.storage.codecs.generated import code_of
 from nodedb.storage.codecs.long_values import MARK, HasLongValues
 from nodedb.storage.codecs.packed_rows import COMPRESSED_CODE, PACKED_TAG, decompressed
-from nodedb.storage.codecs.stamps import STAMP_CODE, STAMP_HEAD, is_stamp, unstamped
+from nodedb.storage.codecs.stamps import STAMP_CODE, STAMP_MARK, is_stamp, unstamped
 from sql.errors import DatatypeMismatch
 from sql.types import catalog
 from sql.types.array import ArrayValue
@@ -101,7 +101,7 @@ class _Conversion(NamedTuple):
 
 def _stored_tid(tid: tuple[int, int]) -> tuple[int | str, int]:
     """Write a block that is too great for a number of MessagePack as a text."""
-    return tid if tid[0] < 1 << 63 else (hex(tid[0]), tid[1])
+    return tid if abs(tid[0]) < 1 << 63 else (hex(tid[0]), tid[1])
 
 
 def _tid_of(stored: Sequence[Any]) -> tuple[int, int]:
@@ -244,14 +244,14 @@ def _batch_decoder(
                 is_by_fields = expects_packed = True
                 fast, convert_rest = _packed_decoder(wanted, columns)
                 return decode(values, skip)
-            if not is_by_fields and STAMP_HEAD in data:
+            if not is_by_fields and STAMP_MARK in data:
                 is_by_fields = True  # That passes over stamps, of which more will come.
                 fast, convert_rest = _typed_decoder(
                     expected, from_stored, columns, is_by_fields=True
                 )
                 return decode(values, skip)
             rows = _decode_many(data)
-            if STAMP_HEAD in data:
+            if STAMP_MARK in data:
                 rows = [row[:-1] if is_stamp(row[-1]) else row for row in rows]
             rows = [row + filler[len(row) :] if len(row) < count else row[:count] for row in rows]
             if has_packed:

@@ -94,9 +94,9 @@ class Transaction:
         "process_id",
         "reads",
         "record",
-        "shown_ctids",
         "snapshot",
         "stamps_rows",
+        "stamps_serials",
         "unique_checks",
         "waiting",
     )
@@ -159,9 +159,8 @@ class Transaction:
         """Its commit changes the catalog. This is set when the commit begins."""
         self.stamps_rows = False
         """Whether its xid was shown, so that rows keep it (``nodedb.txn.rows.row_versions``)."""
-        self.shown_ctids: dict[int, tuple[tuple[int, int], SpillingMap[Any] | None]] | None = None
-        """By table id: the timestamp and the command as of which it first handed out a ctid, and
-        the same for each ctid that it has handed out later."""
+        self.stamps_serials: bool | None = None
+        """Whether rows keep their serials too; None until it has computed one for its own row."""
         self.catalog: CatalogSnapshot | None = None
         """The definitions when a transaction with one snapshot took it."""
         self.reads: ReadSet | None = None

@@ -456,7 +456,7 @@ def tid_in(text: str) -> tuple[int, int]:
     block, offset = (int(Decimal(number or 0)) for number in match.groups())
     if -(1 << 31) <= block < 0:
         block += 1 << 32
-    is_wide = block >= 1 << 47 or -(1 << 60) <= block <= -(1 << 48)
+    is_wide = block >= 1 << 47 or -(1 << 128) <= block <= -(1 << 48)
     if not (is_wide or 0 <= block < 1 << 32) or not 0 <= offset < 1 << 16:
         raise invalid_syntax("tid", text)
     return block, offset

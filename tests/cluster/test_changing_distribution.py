@@ -62,12 +62,11 @@ def test_rows_indexes_and_constraints_come_along(connect, start, end, rows):
         CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''fired''; END';
         CREATE TRIGGER r BEFORE INSERT OR UPDATE OR DELETE ON t FOR EACH ROW EXECUTE FUNCTION refuse()
     """)
-    before, places = contents(second), rows_of(first, "SELECT ctid::text FROM child ORDER BY 1")
+    before = contents(second)
     for table in ("t", "child", "owner"):
         change(first, table, end)
     assert distribution_of(second, "t") == end
     assert contents(second) == before
-    assert rows_of(second, "SELECT ctid::text FROM child ORDER BY 1") == places
     assert rows_of(second, "SELECT reloptions FROM pg_class WHERE oid = 't'::regclass") == [(None,)]
     second.execute("DROP TRIGGER r ON t")
     for error, text in (

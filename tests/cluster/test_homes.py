@@ -160,6 +160,37 @@ def test_a_table_keeps_its_home_through_rewrites_and_another_schema(cluster):
     check_rows(cluster.nodes, "rewritten", "new.t")
 
 
+@pytest.mark.parametrize("change", ["move", "hash"])
+def test_a_ctid_from_before_rows_were_copied_fails(cluster, change):
+    """It would otherwise silently miss its row, and a purge of all other rows would take all."""
+    script = "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)"
+    new_database(cluster, name := f"copied_by_{change}", script)
+    with cluster.nodes[1].connect(dbname=name) as connection:
+        connection.execute("CREATE TABLE kept AS SELECT ctid AS place FROM t WHERE id = 1")
+        if change == "move":
+            move_homes(cluster.nodes[0], name)
+        else:
+            connection.execute("ALTER TABLE t SET (distribution = 'hash')")
+        found = {
+            "SELECT count(*) FROM t WHERE ctid NOT IN (TABLE kept)": (1, 2),
+            "SELECT count(*) FROM t WHERE ctid IN (TABLE kept)": (1, 0),
+            "SELECT count(*) FROM t WHERE ctid = (TABLE kept)": (1, 0),
+            "SELECT count(*) FROM t WHERE ctid::text = (TABLE kept)::text": (1, 0),
+            "SELECT count(*) FROM t WHERE ctid = ANY (ARRAY(TABLE kept))": (1, 0),
+            "SELECT count(*) FROM t LEFT JOIN kept ON t.ctid = place WHERE place IS NULL": (1, 2),
+            "SELECT count(*) FROM (SELECT ctid FROM t EXCEPT TABLE kept) s": (1, 2),
+        }
+        for text in found:
+            with pytest.raises(psycopg.errors.SerializationFailure, match="rows have moved"):
+                connection.execute(f"BEGIN; {text}")
+            connection.execute("ROLLBACK")
+        connection.execute("UPDATE kept SET place = (SELECT ctid FROM t WHERE id = 1)")
+        for step in range(2):
+            for text, counts in found.items():
+                assert connection.execute(text).fetchone() == (counts[step],), text
+            connection.execute("UPDATE t SET n = 1")
+
+
 def test_a_copy_of_a_template_has_homes_of_its_own(cluster):
     new_database(cluster, "model", TENANTS)
     query(cluster.nodes[1], "CREATE DATABASE copied TEMPLATE model")

@@ -125,14 +125,53 @@ def test_a_use_that_would_be_wrong_is_refused(node: NodeProcess, condition: str)
     check_refused(node.connect(), f"SELECT count(*) FROM counter WHERE {condition}")
 
 
-def test_the_ctid_of_a_written_row_is_not_compared(node: NodeProcess) -> None:
+def test_a_purge_in_two_transactions_keeps_a_renewed_row(node: NodeProcess) -> None:
     make_counter(node)
+    query(node, "INSERT INTO counter VALUES (2, 0)")
+    with node.connect() as reader, node.connect() as purger:
+        (places,) = one(reader, "SELECT array_agg(ctid)::text FROM counter WHERE n = 0")
+        query(node, "UPDATE counter SET n = 1 WHERE id = 1")
+        purge = "DELETE FROM counter WHERE ctid = ANY (%s::tid[]) RETURNING id"
+        assert purger.execute(purge, (places,)).fetchall() == [(2,)]
+
+
+def test_who_has_waited_for_a_row_gets_its_new_ctid(node: NodeProcess) -> None:
+    make_counter(node)
+    read = "SELECT ctid::text FROM counter"
+    with node.connect() as first, node.connect() as second, ThreadPoolExecutor() as pool:
+        for statement in (f"{read} FOR UPDATE", "DELETE FROM counter RETURNING ctid::text"):
+            first.execute("BEGIN")
+            written = one(first, "UPDATE counter SET n = n RETURNING ctid::text")
+            waiting = pool.submit(one, second, statement)
+            wait_for(lambda: query(node, WAITING), 30, "a wait")
+            first.execute("COMMIT")
+            assert waiting.result() == written
+
+
+@pytest.mark.parametrize(
+    "condition",
+    [
+        "ctid = (SELECT ctid FROM sought WHERE id = 5 FOR UPDATE SKIP LOCKED)",
+        "ctid = ANY (ARRAY(SELECT ctid FROM sought WHERE id = 5))",
+        "ctid IN (SELECT ctid FROM sought WHERE id = 5 LIMIT 10)",
+    ],
+)
+def test_a_claim_by_ctid_reads_only_its_rows(node: NodeProcess, condition: str) -> None:
+    with node.connect() as connection, connection.transaction(force_rollback=True):
+        connection.execute("CREATE TABLE sought (id int PRIMARY KEY)")
+        connection.execute("INSERT INTO sought SELECT generate_series(1, 2000); ANALYZE sought")
+        plan = connection.execute(f"EXPLAIN DELETE FROM sought WHERE {condition}").fetchall()
+        assert "Seq Scan" not in str(plan)
+
+
+def test_the_last_rows_by_ctid_are_right_or_refused(node: NodeProcess) -> None:
+    last = "SELECT {} FROM chosen ORDER BY ctid DESC LIMIT 1"
     with node.connect() as connection:
-        (old,) = one(connection, "SELECT ctid::text FROM counter")
-        upsert = "INSERT INTO counter VALUES (1) ON CONFLICT (id) DO UPDATE SET n = 5"
-        check_refused(connection, f"{upsert} WHERE counter.ctid = '{old}'")
-        written = "WITH w AS (UPDATE counter SET n = 0 RETURNING ctid AS c)"
-        check_refused(connection, f"{written} SELECT 1 FROM w JOIN counter ON counter.ctid = c")
+        connection.execute("CREATE TABLE chosen (id int PRIMARY KEY)")
+        for key in (2, 1):
+            connection.execute("INSERT INTO chosen VALUES (%s)", (key,))
+        assert one(connection, last.format("id")) == (1,)
+        check_refused(connection, last.format("id, ctid"))
 
 
 def test_duplicates_of_one_commit_have_no_order_unless_their_key_has(node: NodeProcess) -> None:
@@ -266,7 +305,7 @@ def test_pages_by_ctid_meet_each_row_once_without_a_sort(node: NodeProcess) -> N
             seen += [key for _, key in rows]
         assert seen == [i * 70000 for i in range(-999, 1001)]
         assert len(connection.execute("SELECT ctid FROM paged", binary=True).fetchall()) == 2000
-        connection.execute("INSERT INTO paged VALUES (1::bigint << 44)")
+        connection.execute("INSERT INTO paged VALUES (1::bigint << 32)")
         with pytest.raises(psycopg.errors.NumericValueOutOfRange):
             connection.execute("SELECT ctid FROM paged", binary=True)
 
@@ -344,11 +383,14 @@ def test_a_table_with_uncommitted_rows_has_a_page(node: NodeProcess) -> None:
         assert one(connection, "SELECT pg_relation_size('fresh')") == (8192,)
 
 
-def test_a_ctid_that_an_earlier_release_gave_finds_its_row(node: NodeProcess) -> None:
-    for key_type, ctid in (("int", "(32768,2)"), ("bigint", "(281474976710656,1)")):
-        query(node, f"DROP TABLE IF EXISTS kept; CREATE TABLE kept (id {key_type} PRIMARY KEY)")
-        query(node, "INSERT INTO kept VALUES (0), (1), (2)")
-        assert query(node, f"SELECT id FROM kept WHERE ctid = '{ctid}'") == [(1,)]
+@pytest.mark.parametrize("comparison", ["=", ">"])
+@pytest.mark.parametrize("ctid", ["(1073807362,4)", "(281474976710656,1)"])
+def test_a_ctid_that_the_last_release_gave_is_refused(
+    node: NodeProcess, ctid: str, comparison: str
+) -> None:
+    make_counter(node)
+    with pytest.raises(psycopg.errors.NumericValueOutOfRange, match="not a ctid of this release"):
+        query(node, f"SELECT id FROM counter WHERE ctid {comparison} '{ctid}'")
 
 
 def test_a_snapshot_lists_whose_rows_it_does_not_see(node: NodeProcess) -> None:

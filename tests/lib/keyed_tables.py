@@ -43,7 +43,9 @@ KEYED_TABLES: Final = {
     ),
     "smallint": _plain("smallint", "i * 16 - 32784", has_binary_ctids=True),
     "integer": _plain("int", "(2147483648 - i * 40009) * (1 - i % 2 * 2)", has_binary_ctids=True),
-    "bigint": _plain("bigint", "i * 4000000007 - 6000000000", has_binary_ctids=True),
+    "bigint": _plain(
+        "bigint", "i * 1000003::bigint + 1200000000 * (1 - i % 2 * 2)", has_binary_ctids=True
+    ),
     "wide_bigint": _plain("bigint", "(i - 9) * 2000000000000003", has_binary_ctids=False),
     "uuid": _plain("uuid", "md5(i::text)::uuid", has_binary_ctids=False),
     "text": _plain("text", "to_hex(i)", has_binary_ctids=False),

@@ -57,7 +57,7 @@ class NetEffect:
     ) -> None:
         self.catalog = definitions.catalog
         """With the first change it also has the types that only rewritten tables have had."""
-        self.xid, self.origin = xmin_of(timestamp, b""), None
+        self.xid, self.origin = xmin_of(timestamp), None
         self._lsn = lsn_of(timestamp - 1) + 1
         self._start = first_key(timestamp)
         self._entries = entries

@@ -1,21 +1,22 @@
-"""Answers a read of keys with their payloads, or with the ``xmin`` of their rows."""
+"""Answers a read of keys with their payloads, or with the versions of their rows."""
 
 from __future__ import annotations
 
+import struct
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import HEADER, HEADER_BYTES
 from nodedb.kv.requests import request as r
 from nodedb.kv.versions.old_versions import replaced_version
-from nodedb.storage.codecs.stamps import xmin_of
+from nodedb.storage.codecs.stamps import xmin_and_serial
 
 if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
 
-Version = tuple[int, int]
-"""A row version's ``xmin`` and commit timestamp. An older leader gives 0 for the latter."""
+Version = tuple[int, int, int]
+"""A row version's ``xmin``, serial and commit timestamp. An older leader gives 0 for the last."""
+_VERSION: Final = struct.Struct(">IIQ")
 _XMIN_BYTES: Final = 4
-_TIMESTAMP_BYTES: Final = 8
 
 
 def version_at(group: DataGroup, key: bytes, timestamp: int) -> Version | None:
@@ -29,17 +30,20 @@ def version_at(group: DataGroup, key: bytes, timestamp: int) -> Version | None:
     if value is None or len(value) == HEADER_BYTES:
         return None
     committed = HEADER.unpack_from(value)[0]
-    return xmin_of(committed, value[HEADER_BYTES:]), committed
+    return *xmin_and_serial(committed, value[HEADER_BYTES:]), committed
 
 
 def version_in(answer: bytes) -> Version:
     """Decode one payload of the answer to ``ReadXmins``."""
-    return int.from_bytes(answer[:_XMIN_BYTES], "big"), int.from_bytes(answer[_XMIN_BYTES:], "big")
+    if len(answer) == _XMIN_BYTES:
+        xmin = int.from_bytes(answer, "big")
+        return xmin, xmin, 0
+    return _VERSION.unpack(answer)
 
 
 def _answer(version: Version, request: r.ReadXmins) -> bytes:
-    xmin = version[0].to_bytes(_XMIN_BYTES, "big")
-    return xmin + version[1].to_bytes(_TIMESTAMP_BYTES, "big") if request.with_timestamps else xmin
+    whole = _VERSION.pack(*version)
+    return whole if request.with_timestamps else whole[:_XMIN_BYTES]
 
 
 def answer_read(group: DataGroup, request: r.Read) -> r.Payloads:

@@ -56,7 +56,7 @@ class ReadXmins(Read, frozen=True, gc=False, array_like=True, tag=81):
     """The same with each row's ``xmin`` for its payload; since cluster version 9."""
 
     with_timestamps: bool = False
-    """Whether the commit timestamp follows the ``xmin``. Before 0.7.0 this field is ignored."""
+    """Whether the serial and the commit timestamp follow. Before 0.7.0 this field is ignored."""
 
 
 class Get(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=22):

@@ -1,10 +1,13 @@
-"""A row's stamp: the xid of its writer, kept where that has been shown as ``xmin`` (ADR 0076).
+"""A row's stamp: what its writer has shown of the row's version before the commit (ADR 0076).
 
-It is one more element behind the row's values (``nodedb.storage.row_codec``), an extension::
+It is one more element behind the row's values (``nodedb.storage.row_codec``), an extension. The
+long form is for a transaction that has shown the ``ctid`` of one of its rows (ADR 0189)::
 
     0xd7 | STAMP_CODE | mark:4 | xid:4
+    0xd8 | STAMP_CODE | mark:4 | serial:8 | xid:4
 
-The ``xmin`` of a row without a stamp follows from its commit timestamp.
+The ``xmin`` of a row without a stamp follows from its commit timestamp. The *serial*, which tells
+the versions of a row apart in its ``ctid``, is the ``xmin`` unless the stamp has one.
 """
 
 from typing import Final
@@ -14,10 +17,14 @@ from msgspec.msgpack import Ext
 from nodedb.storage.codecs.packed_rows import HEAD, PACKED_TAG, elements_of, plain_head
 
 STAMP_CODE: Final = 2
-STAMP_HEAD: Final = b"\xd7\x02\xc1\xfeXM"
+STAMP_MARK: Final = b"\x02\xc1\xfeXM"
 """Rows without these bytes have no stamp. No UTF-8 has them."""
+_SHORT_HEAD: Final = b"\xd7" + STAMP_MARK
+_LONG_HEAD: Final = b"\xd8" + STAMP_MARK
 _XID_BYTES: Final = 4
-_STAMP_BYTES: Final = len(STAMP_HEAD) + _XID_BYTES
+_SERIAL_BYTES: Final = 8
+_SHORT_BYTES: Final = len(_SHORT_HEAD) + _XID_BYTES
+_LONG_BYTES: Final = _SHORT_BYTES + _SERIAL_BYTES
 _FIRST_XID: Final = 3
 _SPREAD: Final = 0x9E3779B97F4A7C15
 """2**64 over the golden ratio: the low bits of timestamps are mostly alike (Knuth, 6.4)."""
@@ -30,11 +37,13 @@ def is_stamp(value: object) -> bool:
     return type(value) is Ext and value.code == STAMP_CODE
 
 
-def _has_stamp(payload: bytes) -> bool:
-    # A bytea may end in any bytes.
-    return payload.startswith(STAMP_HEAD, -_STAMP_BYTES) and (
-        bytes(elements_of(payload)[-1]) == payload[-_STAMP_BYTES:]
-    )
+def _stamp_of(payload: bytes) -> bytes:
+    """Return a row's stamp, or b""."""
+    is_short = payload.startswith(_SHORT_HEAD, -_SHORT_BYTES)
+    if not (is_short or payload.startswith(_LONG_HEAD, -_LONG_BYTES)):
+        return b""
+    last = bytes(elements_of(payload)[-1])  # A bytea may end in any bytes.
+    return last if last.startswith((_SHORT_HEAD, _LONG_HEAD)) else b""
 
 
 def _lengthened(payload: bytes, by: int) -> bytes:
@@ -46,18 +55,26 @@ def _lengthened(payload: bytes, by: int) -> bytes:
     return plain_head(payload[0] - _FIXARRAY + by) + payload[1:]
 
 
-def stamped(payload: bytes, xid: int) -> bytes:
+def stamped(payload: bytes, xid: int, serial: int | None = None) -> bytes:
     """Return a row with this stamp."""
-    return _lengthened(unstamped(payload), 1) + STAMP_HEAD + xid.to_bytes(_XID_BYTES, "big")
+    head = _SHORT_HEAD if serial is None else _LONG_HEAD + serial.to_bytes(_SERIAL_BYTES, "big")
+    return _lengthened(unstamped(payload), 1) + head + xid.to_bytes(_XID_BYTES, "big")
 
 
 def unstamped(payload: bytes) -> bytes:
     """Return a row without a stamp."""
-    return _lengthened(payload[:-_STAMP_BYTES], -1) if _has_stamp(payload) else payload
+    stamp = _stamp_of(payload)
+    return _lengthened(payload[: -len(stamp)], -1) if stamp else payload
 
 
-def xmin_of(timestamp: int, payload: bytes) -> int:
-    """Return the ``xmin`` of a row that was committed at a timestamp."""
-    if _has_stamp(payload):
-        return int.from_bytes(payload[-_XID_BYTES:], "big")
+def xmin_and_serial(timestamp: int, payload: bytes) -> tuple[int, int]:
+    """Return both for a row that was committed at a timestamp."""
+    stamp = _stamp_of(payload)
+    xmin = int.from_bytes(stamp[-_XID_BYTES:], "big") if stamp else xmin_of(timestamp)
+    serial = stamp[len(_LONG_HEAD) : -_XID_BYTES]
+    return xmin, int.from_bytes(serial, "big") if serial else xmin
+
+
+def xmin_of(timestamp: int) -> int:
+    """Return the ``xmin`` of the rows without a stamp that were committed at a timestamp."""
     return max((timestamp * _SPREAD >> 32) & 0xFFFFFFFF, _FIRST_XID)

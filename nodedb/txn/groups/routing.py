@@ -13,12 +13,14 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 
     from cluster.metadata.state import ClusterState
+    from nodedb.kv.metadata.changed import ChangeTimes
 
 
 class ClusterSource(Protocol):
     """Has the metadata group's newest state; a snapshot replaces it by another object."""
 
     cluster: ClusterState
+    changed: ChangeTimes
 
 
 class Routing:
@@ -117,6 +119,10 @@ class Routing:
         """Return the timestamp of the newest move of any of some vshards, or 0."""
         moved = self._metadata.cluster.moved
         return max((each.until for each in moved if each.vshard in vshards), default=0)
+
+    def copied_until(self, storage_id: int) -> int:
+        """Return the timestamp up to which a move or a rewrite may have copied a storage's rows."""
+        return max(self.last_cutover, self._metadata.changed.storage_since(storage_id))
 
     def group_of(self, key: bytes, vshard: int, timestamp: int = TIMESTAMP_MAX) -> int:
         """Return the group that has a key, or had it at a timestamp."""

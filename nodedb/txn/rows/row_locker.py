@@ -48,6 +48,8 @@ if TYPE_CHECKING:
     from sql.executor.store import WaitPolicy
     from sql.types.base import Row
 
+    _Renewal = tuple[int | None, int | None]
+
 
 class RowLocker:
     """Locks keys for the statement that reads at ``timestamp``, and reads what they hold now.
@@ -78,8 +80,8 @@ class RowLocker:
         self.before_command = before_command
         self.contended = b"", 0
         """The key whose lock has stopped a write, and the mode that the write needs."""
-        self.renewed: dict[bytes, tuple[int | None]] | SpillingMap[tuple[int | None]] | None = None
-        """The ``xmin`` of each newer version that ``row_locks`` has returned for the one read.
+        self.renewed: dict[bytes, _Renewal] | SpillingMap[_Renewal] | None = None
+        """The ``xmin`` and the serial of each newer version that ``row_locks`` has returned.
 
         It is None until ``row_locks`` has returned such a version or has waited for a row.
         """

@@ -2,7 +2,8 @@
 
 A transaction that has shown its xid, by ``pg_current_xact_id`` or as the ``xmin`` of its own row,
 is the ``xmin`` of all its rows for everyone. To ensure that, ``stamp_rows`` stores the xid in these
-rows before the commit.
+rows before the commit. If the transaction has shown the ``ctid`` of its own row, the rows get their
+serials too, so that the ``ctid`` still names the row after the commit (ADR 0189).
 """
 
 from __future__ import annotations
@@ -13,12 +14,13 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec import MsgspecError
 
+from cluster import features
 from nodedb.kv.keys import TIMESTAMP_MAX, is_row_key
 from nodedb.kv.reads.row_xmins import Version, version_at, version_in
 from nodedb.storage.codecs.long_values import HasLongValues
-from nodedb.storage.codecs.stamps import stamped, xmin_of
+from nodedb.storage.codecs.stamps import stamped, xmin_and_serial
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD, VSHARD
-from nodedb.txn.buffer.write_buffer import COMMAND_MAX
+from nodedb.txn.buffer.write_buffer import COMMAND_MAX, COMMAND_STEP
 from nodedb.txn.encoding.table_codec import codec_of, identity_codec
 from nodedb.txn.rows.row_ids import fetch_rowids
 from sql.errors import FeatureNotSupported, SqlError
@@ -27,6 +29,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
     from nodedb.storage.spill.spilling_map import SpillingMap
+    from nodedb.txn.buffer.large_buffer import BufferedWrite
     from nodedb.txn.encoding.table_codec import Values
     from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
     from nodedb.txn.rows.row_view import RowView
@@ -36,28 +39,42 @@ if TYPE_CHECKING:
 
 _STAMPED_AT_ONCE: Final = 1024
 _AHEAD_MAX: Final = 8192
+_SERIAL_STEP: Final = 0x9E3779B1
+"""It is odd, so the serials of nearby commands differ in their lowest bits too."""
 _NO_KEY: Final = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError, struct.error)
 """What codecs raise for values of the wrong type. A client can make up any tid."""
 
 
+def _own_serial(xid: int, command: int) -> int:
+    return xid + command // COMMAND_STEP * _SERIAL_STEP & 0xFFFFFFFF
+
+
 def stamp_rows(transaction: Transaction) -> Iterator[None]:
-    """Store the xid in the rows, if it was shown; yields so that others can run."""
-    is_due, transaction.stamps_rows = transaction.stamps_rows, False
-    xid = transaction.xid
-    transaction.buffer.watch_writes(None)  # These rows were charged when they were written.
-    for at, key in enumerate(transaction.buffer.written_since(0) if is_due else ()):
+    """Store in the rows what was shown of their versions; yields so that others can run."""
+    if not transaction.stamps_rows:
+        transaction.buffer.watch_writes(None)
+        return
+    transaction.stamps_rows = False
+    xid, buffer = transaction.xid, transaction.buffer
+    buffer.watch_writes(None)  # These rows were charged when they were written.
+    buffer.enter_nested()  # A key may come again, and this command tells that it is done.
+    for at, key in enumerate(buffer.written_since(0)):
         # A large undo log still has the keys that ``forget_cleared`` has dropped.
-        write = transaction.buffer.writes.get(key) if is_row_key(key) else None
-        if write and write[PAYLOAD] and (payload := stamped(write[PAYLOAD], xid)) != write[PAYLOAD]:
-            transaction.buffer.put(key, payload, write[VSHARD])
+        write = buffer.writes.get(key) if is_row_key(key) else None
+        if write and write[PAYLOAD] and write[COMMAND] < buffer.command:
+            serial = _own_serial(xid, write[COMMAND]) if transaction.stamps_serials else None
+            buffer.put(key, stamped(write[PAYLOAD], xid, serial), write[VSHARD])
         if at % _STAMPED_AT_ONCE == _STAMPED_AT_ONCE - 1:
             yield
+    buffer.leave_nested()
 
 
 class RowVersions:
     """Implements ``sql.functions.columns.system_columns.RowFacts`` over a statement's view."""
 
     __slots__ = ("_store",)
+
+    is_clustered = False
 
     def __init__(self, store: RowView) -> None:
         self._store = store
@@ -83,16 +100,34 @@ class RowVersions:
 
     async def xmin(self, table: Table, clustering: Values, when: Moment) -> int | None:
         """Return the ``xmin`` of one of a row's versions."""
-        store, key = self._store, codec_of(table).rows.key(clustering)
-        if store.buffer.visible(key, COMMAND_MAX if when == "newest" else store.before_command):
+        key = codec_of(table).rows.key(clustering)
+        if self._own_write(key, when):
             return await self.own_xid()
+        return (await self._of_others(table, clustering, key, when))[0]
+
+    async def serial(self, table: Table, clustering: Values, when: Moment) -> int | None:
+        """Return the number that tells one of a row's versions from the others."""
+        key, transaction = codec_of(table).rows.key(clustering), self._store.transaction
+        if write := self._own_write(key, when):
+            transaction.stamps_serials = bool(transaction.stamps_serials)
+            return _own_serial(await self.own_xid(is_kept=False), write[COMMAND])
+        return (await self._of_others(table, clustering, key, when))[1]
+
+    def _own_write(self, key: bytes, when: Moment) -> BufferedWrite | None:
+        store = self._store
+        return store.buffer.visible(key, COMMAND_MAX if when == "newest" else store.before_command)
+
+    async def _of_others(
+        self, table: Table, clustering: Values, key: bytes, when: Moment
+    ) -> tuple[int | None, ...]:
+        """Return the ``xmin`` and the serial of a committed version."""
+        locker = self._store.locker
         if when == "newest":
-            timestamp, payload = store.locker.latest.newest_version(key)
-            return None if payload is None else xmin_of(timestamp, payload)
-        if when == "locked" and store.locker.renewed and (renewed := store.locker.renewed.get(key)):
-            return renewed[0]
-        version = await self._committed(table, clustering, key)
-        return None if version is None else version[0]
+            timestamp, payload = locker.latest.newest_version(key)
+            return (None, None) if payload is None else xmin_and_serial(timestamp, payload)
+        if when == "locked" and locker.renewed and (renewed := locker.renewed.get(key)):
+            return renewed
+        return await self._committed(table, clustering, key) or (None, None)
 
     async def _committed(self, table: Table, clustering: Values, key: bytes) -> Version | None:
         del table, clustering
@@ -115,33 +150,23 @@ class RowVersions:
         if write := self._store.buffer.visible(key, self._store.before_command):
             return TIMESTAMP_MAX, write[COMMAND]
         version = await self._committed(table, clustering, key)
-        return 0 if version is None else version[1], 0
+        return 0 if version is None else version[2], 0
 
-    def note_shown_ctid(self, table_id: int, ctid: bytes, *, is_written: bool) -> None:
-        """Note that the statement hands out the ctid of a row that it has read, or written."""
-        store, transaction = self._store, self._store.transaction
-        if (shown := transaction.shown_ctids) is None:
-            shown = transaction.shown_ctids = {}
-        first, later = shown.get(table_id) or ((store.timestamp, store.before_command), None)
-        moment = (
-            TIMESTAMP_MAX if store.locker.renewed else store.timestamp,
-            store.buffer.command + 1 if is_written else store.before_command,
-        )
-        if moment[0] != first[0] or (moment != first and store.buffer.writes):
-            later = transaction.new_map() if later is None else later
-            known = later.get(ctid) or first  # A cursor may show an older version.
-            later.put(ctid, tuple(map(max, known, moment)), len(ctid))
-        shown[table_id] = first, later
+    def note_shown_ctid(self) -> None:
+        """Note that a ctid leaves the statement; 0A000 if an older node could get it back."""
+        transaction, version = self._store.transaction, self._store.manager.cluster_version()
+        if version and not features.VERSIONED_CTIDS.is_active(version):
+            raise FeatureNotSupported(
+                'returning system column "ctid" is not supported until the upgrade is finished',
+                hint="Raise the cluster version. Until then, use a ctid within one statement.",
+            )
+        if transaction.stamps_serials is not None:
+            transaction.stamps_rows = transaction.stamps_serials = True
 
-    async def is_as_shown(self, table_id: int, ctid: bytes, table: Table, key: Values) -> bool:
-        """Tell whether a row is no newer than when the transaction last handed out its ctid."""
-        shown = self._store.transaction.shown_ctids
-        if shown is None or table_id not in shown:
-            return True
-        first, later = shown[table_id]
-        last_timestamp, last_command = (None if later is None else later.get(ctid)) or first
-        timestamp, command = await self.written_at(table, key)
-        return command < last_command if command else timestamp <= last_timestamp
+    def copied_until(self, table: Table) -> int:
+        """Return the timestamp up to which a version may be a copy that the cluster has made."""
+        del table
+        return 0
 
     def new_map(self) -> SpillingMap[bytes]:
         """Return a map for the statement, which may spill to disk."""
@@ -180,9 +205,15 @@ class RoutedRowVersions(RowVersions):
 
     __slots__ = ("_routed",)
 
+    is_clustered = True
+
     def __init__(self, store: RowView, routed: RoutedKeys) -> None:
         super().__init__(store)
         self._routed = routed
+
+    def copied_until(self, table: Table) -> int:
+        """Ask the routing table."""
+        return self._routed.router.routing.copied_until(table.storage_id)
 
     async def _committed(self, table: Table, clustering: Values, key: bytes) -> Version | None:
         routed = self._routed

@@ -8,7 +8,7 @@ Source: PostgreSQL docs, "GRANT", "Privileges".
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from sql.binder.bound import (
     BoundStatement,
@@ -27,7 +27,8 @@ from sql.binder.bound import (
 from sql.binder.tree import children, walk
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.catalog.descriptors.policies import POLICY_ROW
-from sql.functions.columns.system_columns import CTID, of_member
+from sql.catalog.keys import row_identity
+from sql.functions.columns.system_columns import ADDRESS, CTIDS, lends_ctids, of_member
 from sql.functions.information.system_acl import SECRET_COLUMNS
 
 if TYPE_CHECKING:
@@ -36,6 +37,8 @@ if TYPE_CHECKING:
 
 ColumnPrivilege = tuple[int, str, tuple[int, ...]]
 """(relation id, aclitem letter, column positions from 0; () means: any one column)."""
+
+_OF_MEMBERS: Final = frozenset(map(of_member, (ADDRESS, *CTIDS.values())))
 
 
 class _Uses:
@@ -85,11 +88,12 @@ def column_privileges(bound: BoundStatement, role_id: int = 0) -> tuple[ColumnPr
         if type(node) is ColumnVar and node.id in uses.places:
             relation, position = uses.places[node.id]
             uses.used.setdefault((relation, "r"), set()).add(position)
-        elif type(node) is CallExpr and node.function is of_member(CTID):
+        elif type(node) is CallExpr and node.function in _OF_MEMBERS:
             # A partition's or child's ctid reveals its key, which may consist of any columns.
             key = node.args[1]
             if type(key) is ColumnVar and (table := uses.keys.get(key.id)) is not None:
-                uses.used.setdefault((table.id, "r"), set()).update(range(len(table.columns)))
+                shown = row_identity(table) if lends_ctids(table) else range(len(table.columns))
+                uses.used.setdefault((table.id, "r"), set()).update(shown)
     result: list[ColumnPrivilege] = []
     of_views = ((relation, letters) for _, relation, letters in bound.view_privileges)
     for relation, letters in (*bound.privileges, *of_views):

@@ -20,10 +20,11 @@ from sql.binder.bound import (
 from sql.binder.scopes.scope import if_present
 from sql.binder.state import note_column
 from sql.binder.tree import walk
+from sql.catalog.inheritance.hierarchy import Hierarchy
 from sql.catalog.keys import row_identity
 from sql.errors import FeatureNotSupported
 from sql.functions.columns import system_columns as calls
-from sql.types.catalog import OID, XID
+from sql.types.catalog import ANY, OID, XID
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -42,7 +43,7 @@ _READ: Final = {
     "cmin": calls.COMMAND,
     "cmax": calls.COMMAND,
 }
-_LOCKED: Final = _READ | {"xmin": calls.NEWEST_XMIN}
+_LOCKED: Final = _READ | {"xmin": calls.NEWEST_XMIN, "ctid": calls.NEWEST_CTID}
 _FIRST_SYSTEM_VIEW_ID: Final = 10000
 
 
@@ -90,19 +91,16 @@ def version_column(state: BindState, level: Scope, item: Item, name: str, span: 
             function = calls.DELETED_XMAX
         found = of_scan(function, item.scan, item.alias, name, span)
     else:
-        found = _of_written(level, item, name, span)
-    for each in (found, *found.args) if type(found) is CallExpr else (found,):
+        found = _of_written(state, level, item, name, span)
+    for each in walk(found):
         note_column(state, level, item, each)
     return if_present(item.version_presence, found)
 
 
-def _is_lent(function: Function, table: Table) -> bool:
-    return function is calls.CTID and calls.lends_ctids(table)
-
-
 def of_scan(function: Function, scan: Scan, alias: str, name: str, span: Span) -> CallExpr:
     """Return the call of a function on the table's id and the key of a scan's row."""
-    if not isinstance(scan, HierarchyScan) or _is_lent(function, scan.table):
+    is_lent = function is calls.ADDRESS and calls.lends_ctids(scan.table)
+    if is_lent or not isinstance(scan, HierarchyScan):
         return _call(function, scan.table, scan.columns, alias, name, span)
     args = tuple(
         ColumnVar(c.id, c.type, c.typmod, name, alias, span) for c in (scan.origin, scan.key)
@@ -118,15 +116,15 @@ def _call(
     name: str,
     span: Span,
 ) -> CallExpr:
-    positions = row_identity(table) if function is calls.CTID else table.clustering_key
-    if table.nullable_tenant and function is not calls.CTID:
+    positions = row_identity(table) if function is calls.ADDRESS else table.clustering_key
+    if table.nullable_tenant and function is not calls.ADDRESS:
         function = calls.with_null_tenants(function)
     key = (columns[position] for position in positions)
     args = (ColumnVar(c.id, c.type, c.typmod, name, alias, span) for c in key)
     return CallExpr(function, (Const(table.id, OID), *args), function.return_type, span=span)
 
 
-def _of_written(level: Scope, item: Item, name: str, span: Span) -> BoundExpr:
+def _of_written(state: BindState, level: Scope, item: Item, name: str, span: Span) -> BoundExpr:
     """Bind a column of the row in RETURNING, or of the one that ON CONFLICT has met."""
     assert item.written is not None
     table, columns = item.written
@@ -139,10 +137,28 @@ def _of_written(level: Scope, item: Item, name: str, span: Span) -> BoundExpr:
         if name == "xmax" and not item.may_conflict:
             return Const(0, XID, span=span)
         function = calls.UPSERTED_XMAX if name == "xmax" else function
-    is_of_member = len(columns) > len(table.columns)
-    if is_of_member and not _is_lent(function, table):
+    if len(columns) == len(table.columns):
+        return _call(function, table, columns, item.alias, name, span)
+    if name != "ctid" or not calls.lends_ctids(table):
         raise FeatureNotSupported("cannot retrieve a system column in this context", span=span)
-    return _call(function, table, columns, item.alias, name, span)
+    origin = ColumnVar(columns[len(table.columns)].id, OID, name=name, span=span)
+    args = origin, _member_key(state, item, origin)
+    return CallExpr(calls.of_member(function), args, function.return_type, span=span)
+
+
+def _member_key(state: BindState, item: Item, origin: ColumnVar) -> BoundExpr:
+    """Return the clustering key of a row that was written through a partitioned table."""
+    assert item.written is not None
+    table, columns = item.written
+    members = Hierarchy(state.catalog.snapshot, table).members
+    names = {each.columns[at].name for each in members for at in each.clustering_key}
+    row = (
+        ColumnVar(c.id, c.type, c.typmod, c.name, item.alias)
+        if of.name in names
+        else Const(None, c.type)
+        for of, c in zip(table.columns, columns, strict=False)
+    )
+    return CallExpr(calls.MEMBER_KEY, (Const(table.id, OID), origin, *row), ANY)
 
 
 def with_row_id(

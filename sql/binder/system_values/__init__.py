@@ -1,7 +1,8 @@
 """Follows ``ctid`` and ``xmin`` through a statement, and allows the uses that are right (ADR 0186).
 
-These values are not PostgreSQL's: a ``ctid`` is a row's key, and an ``xmin`` is mostly a hash. So
-each use is either known to answer as in PostgreSQL, or is rewritten to do so, or fails with 0A000.
+These values are not PostgreSQL's: a ``ctid`` grows with a row's key, and an ``xmin`` is mostly a
+hash. So each use is either known to answer as in PostgreSQL, or is rewritten to do so, or fails
+with 0A000.
 
 * ``marks`` says what is known about a value, and ``flow`` carries that through a bound plan.
 * ``expressions`` is the allow-list for expressions, and ``rewriting`` that for plans.

@@ -13,8 +13,8 @@ from sql.binder import bound as b
 from sql.binder.system_values import ordering
 from sql.binder.system_values.marks import Mark, merged, of_row
 from sql.binder.system_values.refusals import refused
+from sql.binder.system_values.sources import given, given_rows, read_column
 from sql.binder.system_values.sources import of_row as call_on_row
-from sql.binder.system_values.sources import read_column
 from sql.binder.tree import walk
 from sql.catalog.base import FIRST_USER_ID
 from sql.functions.columns import system_columns as calls
@@ -71,7 +71,7 @@ def call_result(
     """Return the arguments of a call of any kind, refused if need be, and its result's mark."""
     mark, is_builtin = flow.any_mark(args), oid < FIRST_USER_ID
     if is_builtin and name in _IGNORING:
-        return tuple(map(flow.bare, args)), None
+        return tuple(map(flow.address, args)), None
     if mark is None or (is_builtin and name in _PASSING):
         return tuple(args), mark
     if is_builtin and name in _PACKING:
@@ -89,10 +89,10 @@ def _call(flow: ValueFlow, original: b.CallExpr) -> b.BoundExpr:
     function, operator, mark = call.function, call.operator, flow.any_mark(call.args)
     if mark is not None and operator is not None and operator.is_builtin:
         if operator.name in ("=", "<>"):
-            bare = replace(call, args=tuple(map(flow.bare, call.args)))
             if id(original) in flow.hashed:
-                return bare
-            return _of_versions(flow, bare, [call.args], is_equal=operator.name == "=")
+                return replace(call, args=tuple(map(flow.bare, call.args)))
+            test = replace(call, args=_equated(flow, *call.args))
+            return _of_versions(flow, test, [call.args], is_equal=operator.name == "=")
         if operator.name in _ORDERS:
             return _ordered(flow, call, operator.name)
         if function.name not in _PASSING | _PACKING:
@@ -148,10 +148,20 @@ def _is_first(bound: Datum) -> bool:
     return bool(bound < calls.FIRST_XID)
 
 
+def _equated(
+    flow: ValueFlow, left: b.BoundExpr, right: b.BoundExpr
+) -> tuple[b.BoundExpr, b.BoundExpr]:
+    """Return the operands of a test for equality."""
+    return given(flow, left, flow.mark(right)), given(flow, right, flow.mark(left))
+
+
 def _of_versions(
     flow: ValueFlow, test: b.BoundExpr, pairs: Sequence[Sequence[b.BoundExpr]], *, is_equal: bool
 ) -> b.BoundExpr:
-    """Complete a test for equality, by which a new version of a row has another ``ctid``."""
+    """Complete a test for equality, which a row fails if it has changed during a wait.
+
+    The row's new ``ctid`` alone would leave a small chance that it does not.
+    """
     unchanged: list[b.BoundExpr] = []
     for pair in pairs:
         marks = [flow.mark(each) for each in pair]
@@ -160,28 +170,15 @@ def _of_versions(
             continue
         if mark.kind == "age":
             unchanged += _only_with_zero(pair, marks)
-        if any(source.scan is None for source in mark.sources):
-            value = next(each for each, own in zip(pair, marks, strict=True) if own and own.sources)
-            failing = refused(value, "ctid", "for a row that is being written, comparing")
-            unchanged.append(b.NullTestExpr(failing, negated=True, type=BOOL))
-        is_probed = not all(each and each.sources for each in marks)
-        if is_probed:
+        if not all(each and each.sources for each in marks):
             flow.found.probed |= mark.sources
-        if not mark.direct:
-            flow.found.unrechecked.update(s for s in mark.sources if s.scan in flow.facts.locked)
-        for scan in sorted(filter(None, (s.scan for s in mark.direct)), key=_first_column):
-            if scan in flow.facts.locked:
-                unchanged.append(call_on_row(calls.IS_UNRENEWED, scan))
-            if is_probed:
-                unchanged.append(call_on_row(calls.IS_AS_SHOWN, scan))
+        locked = [s for m in filter(None, marks) for s in m.sources if s.scan in flow.facts.locked]
+        if len(locked) == 1 and locked[0] in mark.direct and locked[0].scan is not None:
+            unchanged.append(call_on_row(calls.IS_UNRENEWED, locked[0].scan))
     if not unchanged:
         return test
     tests = (b.BooleanTestExpr(each, "false", is_equal, BOOL) for each in unchanged)
     return b.BoolExpr("and" if is_equal else "or", (test, *tests), BOOL, span=test.span)
-
-
-def _first_column(scan: b.Scan) -> int:
-    return scan.columns[0].id
 
 
 def _only_with_zero(pair: Sequence[b.BoundExpr], marks: Sequence[Mark | None]) -> list[b.BoundExpr]:
@@ -197,15 +194,21 @@ def _is_equality(operator: Operator) -> bool:
 
 def _scalar_array(flow: ValueFlow, node: b.ScalarArrayExpr) -> Any:
     node = flow.below(node)
+    if flow.any_mark((node.left, node.array)) is None:
+        return node
     if not _is_equality(node.operator):
         return flow.refusing_all(node, f"applying {node.operator.name} to")
-    test = replace(node, left=flow.bare(node.left))
+    left, array = _equated(flow, node.left, node.array)
+    test = replace(node, left=left, array=array)
     return _of_versions(flow, test, [(node.left, node.array)], is_equal=node.operator.name == "=")
 
 
 def _distinct(flow: ValueFlow, node: b.DistinctExpr) -> Any:
     node = flow.below(node)
-    return _of_versions(flow, node, [(node.left, node.right)], is_equal=node.negated)
+    if flow.any_mark(pair := (node.left, node.right)) is None:
+        return node
+    left, right = _equated(flow, *pair)
+    return _of_versions(flow, replace(node, left=left, right=right), [pair], is_equal=node.negated)
 
 
 def _row_comparison(flow: ValueFlow, node: b.RowCompareExpr) -> Any:
@@ -233,8 +236,12 @@ def _subquery(flow: ValueFlow, node: b.SubqueryExpr) -> Any:
     pairs = [each[:2] for each in node.equalities]
     if flow.any_mark(each for pair in pairs for each in pair) is None:
         return node
-    bare = tuple((flow.bare(left), right, by) for left, right, by in node.equalities)
-    return _of_versions(flow, replace(node, equalities=bare), pairs, is_equal=True)
+    rows, equalities = node.plan, []
+    for left, right, by in node.equalities:
+        rows = given_rows(flow, rows, right, flow.mark(left))
+        equalities.append((_equated(flow, left, right)[0], right, by))
+    node = replace(node, plan=rows, equalities=tuple(equalities))
+    return _of_versions(flow, node, pairs, is_equal=True)
 
 
 def _cast(flow: ValueFlow, original: b.CastExpr) -> Any:
@@ -294,7 +301,7 @@ def _field(flow: ValueFlow, node: b.FieldExpr) -> Any:
 
 def _null_test(flow: ValueFlow, node: b.NullTestExpr) -> Any:
     node = flow.below(node)
-    bare = flow.bare(node.operand)
+    bare = flow.address(node.operand)
     return node if bare is node.operand else replace(node, operand=bare)
 
 

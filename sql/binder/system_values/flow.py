@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.binder.system_values.marks import Findings, merged
 from sql.binder.system_values.refusals import refused
-from sql.binder.tree import transform_children, walk
+from sql.binder.tree import PLAN_CLASSES, transform_children, walk
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Mapping
@@ -16,6 +16,13 @@ if TYPE_CHECKING:
     from sql.binder.system_values.marks import CtidSource, Mark
 
 _CHANGES: Final = (b.UpdatePlan, b.DeletePlan, b.MergePlan)
+
+
+def is_correlated(plan: b.LogicalPlan) -> bool:
+    """Tell whether a query names a column of an outer one."""
+    nodes = list(walk(plan))
+    own = {column.id for node in nodes if type(node) in PLAN_CLASSES for column in node.columns}
+    return any(type(node) is b.ColumnVar and node.id not in own for node in nodes)
 
 
 class PlanFacts:
@@ -85,6 +92,7 @@ class ValueFlow:
         self.fallible: set[int] = set()
         """The ``id`` of each new comparison that fails for rows whose order is not known."""
         self._rules = rules
+        self._addresses: dict[int, tuple[object, b.BoundExpr]] = {}
         self._done: dict[int, Any] = {}
         self._marks: dict[int, tuple[object, Mark]] = {}
         self._bare: dict[int, tuple[object, b.BoundExpr]] = {}
@@ -137,6 +145,15 @@ class ValueFlow:
     def bare(self, value: b.BoundExpr) -> b.BoundExpr:
         """Undo ``wrapping``."""
         return self._bare.get(id(value), (value, value))[1]
+
+    def note_address(self, ctid: b.BoundExpr, address: b.BoundExpr) -> None:
+        """Note what stands for a ``ctid`` where its version does not matter."""
+        self._addresses[id(ctid)] = ctid, address
+
+    def address(self, value: b.BoundExpr) -> b.BoundExpr:
+        """Return the address of a ``ctid`` that is read from its row, and any other value bare."""
+        value = self.bare(value)
+        return self._addresses.get(id(value), (value, value))[1]
 
     def refusing(self, value: Any, use: str) -> Any:
         """Return a value that fails if it is marked."""

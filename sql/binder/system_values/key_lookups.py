@@ -1,9 +1,9 @@
-"""Conditions that name a ``ctid`` become conditions on the key, which an index serves."""
+"""Conditions that name a ``ctid`` gain conditions on the key, which an index serves."""
 
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.ast.query import OperatorName
 from sql.binder.bound import (
@@ -11,30 +11,35 @@ from sql.binder.bound import (
     CallExpr,
     ColumnVar,
     Const,
+    FieldExpr,
     ProjectPlan,
     ScalarArrayExpr,
     SubqueryExpr,
+    ValuesPlan,
 )
 from sql.binder.calling.operators import EQUALS, make_operator
 from sql.binder.state import var_of
-from sql.binder.tree import called_function, walk
+from sql.binder.system_values.flow import is_correlated
+from sql.binder.tree import called_function, transform, walk
 from sql.functions.columns import system_columns as calls
+from sql.functions.columns.shown_ctids import membership
 from sql.span import NO_SPAN
-from sql.types.catalog import BOOL, INT4
+from sql.types.catalog import BOOL, INT4, RECORD
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.binder.bound import BoundExpr
     from sql.binder.state import BindState
+    from sql.binder.system_values.flow import ValueFlow
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
 
 _BOUNDED: Final = {function: comparison for comparison, function in calls.BOUNDED.items()}
 
 
-def _is_ctid(expression: BoundExpr) -> bool:
-    return type(expression) is CallExpr and expression.function is calls.CTID
+def _is_address(expression: BoundExpr) -> bool:
+    return type(expression) is CallExpr and expression.function is calls.ADDRESS
 
 
 def _table_of(catalog: Catalog, ctid: CallExpr) -> Table:
@@ -46,26 +51,25 @@ def _table_of(catalog: Catalog, ctid: CallExpr) -> Table:
 
 def ordered_key(catalog: Catalog, ctid: BoundExpr) -> BoundExpr | None:
     """Return the key that has the order of a ``ctid``'s values, if there is one."""
-    is_ordered = type(ctid) is CallExpr and _is_ctid(ctid) and not _is_packed(catalog, ctid)
+    is_ordered = type(ctid) is CallExpr and _is_address(ctid) and not _is_packed(catalog, ctid)
     return ctid.args[1] if type(ctid) is CallExpr and is_ordered else None
 
 
-def by_keys(state: BindState, condition: BoundExpr) -> BoundExpr:
-    """Return what is true for the same rows as a WHERE, with keys in the place of ctids."""
+def by_keys(flow: ValueFlow, condition: BoundExpr) -> BoundExpr:
+    """Return what is true for the same rows as a WHERE, and names the keys of its ctids too."""
     found: BoundExpr | None = None
     if type(condition) is BoolExpr and condition.kind == "and":
-        operands = tuple([by_keys(state, each) for each in condition.operands])
+        operands = tuple([by_keys(flow, each) for each in condition.operands])
         found = None if operands == condition.operands else replace(condition, operands=operands)
     elif type(condition) is CallExpr and len(condition.args) == 2:
         if condition.function in _BOUNDED:
-            found = _bounded(state, condition, _BOUNDED[condition.function])
+            found = _bounded(flow.state, condition, _BOUNDED[condition.function])
         elif condition.operator is not None and condition.operator.comparison == "=":
-            left, right = condition.args
-            found = _equal(state, left, right) if _is_ctid(left) else _equal(state, right, left)
-    elif type(condition) is ScalarArrayExpr and _is_ctid(condition.left):
-        found = _listed(state, condition)
+            found = _equal(flow, condition, 0) or _equal(flow, condition, 1)
+    elif type(condition) is ScalarArrayExpr:
+        found = _listed(flow, condition)
     elif type(condition) is SubqueryExpr and len(condition.equalities) == 1:
-        found = _selected(state, condition)
+        found = _selected(flow, condition)
     return condition if found is None else found
 
 
@@ -90,15 +94,40 @@ def _may_repeat(value: BoundExpr) -> bool:
     )
 
 
-def _equal(state: BindState, ctid: BoundExpr, value: BoundExpr) -> BoundExpr | None:
-    if type(ctid) is not CallExpr or not _is_ctid(ctid):
+def _repeatable(state: BindState, value: BoundExpr) -> BoundExpr | None:
+    """Return a value that may stand in several places, if there is one.
+
+    All copies of a sub-query for several columns share one run, so each sub-query is put into one.
+    """
+    shared: list[BoundExpr] = []
+
+    def share(node: Any) -> Any:
+        if type(node) is not SubqueryExpr or is_correlated(node.plan):
+            return None
+        values = node, Const(None, BOOL)
+        columns = tuple(state.plan_columns.new("ctid", each.type) for each in values)
+        row = SubqueryExpr("scalar", ValuesPlan((values,), columns), RECORD)
+        shared.append(FieldExpr(row, 0, node.type))
+        return shared[-1]
+
+    done: BoundExpr = transform(value, share)
+    rest = transform(done, lambda node: Const(None, node.type) if node in shared else None)
+    return done if _may_repeat(rest) else None
+
+
+def _equal(flow: ValueFlow, condition: CallExpr, side: int) -> BoundExpr | None:
+    state, ctid = flow.state, condition.args[side]
+    address = flow.address(ctid)
+    if type(address) is not CallExpr or not _is_address(address):
         return None
-    key = ctid.args[1:]
-    if len(key) > 1 and not _may_repeat(value):
+    value = _repeatable(state, flow.address(other := condition.args[1 - side]))
+    if value is None:
         return None
-    parts = (_part(state.catalog, ctid, place, value) for place in range(len(key)))
-    pairs = zip(key, parts, strict=True)
-    return _all([make_operator(state, EQUALS, column, part, NO_SPAN) for column, part in pairs])
+    tests = [
+        make_operator(state, EQUALS, column, _part(state.catalog, address, place, value), NO_SPAN)
+        for place, column in enumerate(address.args[1:])
+    ]
+    return _all([*tests, replace(condition, args=(ctid, other if _may_repeat(other) else value))])
 
 
 def _bounded(state: BindState, condition: CallExpr, comparison: str) -> BoundExpr | None:
@@ -108,7 +137,7 @@ def _bounded(state: BindState, condition: CallExpr, comparison: str) -> BoundExp
         return None
     tests: list[BoundExpr] = [CallExpr(calls.LEAVES_ROWS[comparison], (value,), BOOL)]
     if (
-        _is_ctid(ctid)
+        _is_address(ctid)
         and (key_type := calls.integer_key(_table_of(state.catalog, ctid))) is not None
     ):
         bound = CallExpr(calls.nearest_key(key_type), (ctid.args[0], value), key_type)
@@ -119,35 +148,34 @@ def _bounded(state: BindState, condition: CallExpr, comparison: str) -> BoundExp
     return _all([*tests, BoolExpr("or", (is_page, condition), BOOL)])
 
 
-def _listed(state: BindState, condition: ScalarArrayExpr) -> BoundExpr | None:
-    ctid = condition.left
-    assert type(ctid) is CallExpr
-    key = ctid.args[1:]
+def _listed(flow: ValueFlow, condition: ScalarArrayExpr) -> BoundExpr | None:
+    state, address = flow.state, flow.address(condition.left)
+    if type(address) is not CallExpr or not _is_address(address):
+        return None
     if not condition.use_any or condition.operator.comparison != "=":
         return None
-    if len(key) > 1 and not _may_repeat(condition.array):
+    first, array = address.args[1], _repeatable(state, condition.array)
+    test = make_operator(state, EQUALS, first, _part(state.catalog, address, 0, address), NO_SPAN)
+    array_type = first.type.base.array
+    if type(test) is not CallExpr or test.operator is None or array_type is None or array is None:
         return None
-    test = make_operator(state, EQUALS, key[0], _part(state.catalog, ctid, 0, ctid), NO_SPAN)
-    array_type = key[0].type.base.array
-    if type(test) is not CallExpr or test.operator is None or array_type is None:
-        return None
-    args = ctid.args[0], Const(0, INT4), condition.array
-    keys = CallExpr(
-        calls.key_parts(array_type, is_packed=_is_packed(state.catalog, ctid)), args, array_type
-    )
+    function = calls.key_parts(array_type, is_packed=_is_packed(state.catalog, address))
+    keys = CallExpr(function, (address.args[0], Const(0, INT4), array), array_type)
     listed = ScalarArrayExpr(test.operator, test.args[0], keys, use_any=True, type=BOOL)
-    return listed if len(key) == 1 else _all([listed, condition])
+    return _all([listed, CallExpr(membership(), (condition.left, array), BOOL)])
 
 
-def _selected(state: BindState, condition: SubqueryExpr) -> BoundExpr | None:
+def _selected(flow: ValueFlow, condition: SubqueryExpr) -> BoundExpr | None:
     ((ctid, selected, _),) = condition.equalities
-    if type(ctid) is not CallExpr or not _is_ctid(ctid):
+    state, address = flow.state, flow.address(ctid)
+    if type(address) is not CallExpr or not _is_address(address):
         return None
-    key = ctid.args[1:]
-    parts = tuple(_part(state.catalog, ctid, place, selected) for place in range(len(key)))
+    key = address.args[1:]
+    found = [_part(state.catalog, address, at, selected) for at in range(len(key))]
+    parts: tuple[BoundExpr, ...] = (*found, selected)
     columns = tuple(state.plan_columns.new("ctid", part.type, part.typmod) for part in parts)
     tests, equalities = [], []
-    for column, output in zip(key, columns, strict=True):
+    for column, output in zip((*key, ctid), columns, strict=True):
         test = make_operator(state, EQUALS, column, var_of(output), NO_SPAN)
         tests.append(test)
         if type(test) is CallExpr and test.operator and type(test.args[1]) is ColumnVar:
@@ -156,5 +184,5 @@ def _selected(state: BindState, condition: SubqueryExpr) -> BoundExpr | None:
         condition,
         plan=ProjectPlan(condition.plan, parts, columns),
         test=_all(tests),
-        equalities=tuple(equalities) if len(equalities) == len(key) else (),
+        equalities=tuple(equalities) if len(equalities) == len(parts) else (),
     )

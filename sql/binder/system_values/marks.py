@@ -95,5 +95,5 @@ class Findings:
     """The hierarchies whose ctids are compared with such a value by order."""
     ranked: set[CtidSource] = field(default_factory=set)
     """The ctids that are put into the order of their writes."""
-    unrechecked: set[CtidSource] = field(default_factory=set)
-    """The ctids of locked rows that are compared where the rows' keys are out of reach."""
+    sought: set[CtidSource] = field(default_factory=set)
+    """The ctids that are tested for equality with a tid from outside the statement."""

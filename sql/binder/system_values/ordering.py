@@ -13,9 +13,9 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 from sql.binder import bound as b
 from sql.binder.state import var_of
+from sql.binder.system_values.flow import is_correlated
 from sql.binder.system_values.key_lookups import ordered_key
 from sql.binder.system_values.sources import of_row, root_of, tables_of
-from sql.binder.tree import PLAN_CLASSES, walk
 from sql.catalog.keys import has_rowid, row_identity
 from sql.functions.columns import system_columns as calls
 from sql.functions.columns import write_order
@@ -31,6 +31,7 @@ if TYPE_CHECKING:
 _FLIPPED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _ABOVE_SORT: Final = (b.LimitPlan, b.LockPlan, b.DistinctPlan)
 _ORDERING: Final = "ordering rows by"
+_LATEST: Final = "a descending sort by the returned"
 
 
 class Tie(NamedTuple):
@@ -56,19 +57,13 @@ def _has_ordered_keys(flow: ValueFlow, mark: Mark) -> bool:
     return all(map(has_rowid if len(tables) > 1 else _is_key_in_order, tables))
 
 
-def _is_correlated(plan: b.LogicalPlan) -> bool:
-    nodes = list(walk(plan))
-    own = {column.id for node in nodes if type(node) in PLAN_CLASSES for column in node.columns}
-    return any(type(node) is b.ColumnVar and node.id not in own for node in nodes)
-
-
 def is_by_value(flow: ValueFlow, mark: Mark, whole: b.LogicalPlan | None = None) -> bool:
     """Tell whether a step orders ctids by value. ``whole`` is its input, unless it has groups."""
     if not mark.sources or not flow.by_value.isdisjoint(mark.sources):
         return True
     paged = flow.known.bounded_roots | {source.root_id for source in flow.known.shown}
     is_paged = any(source.root_id in paged for source in mark.sources)
-    if whole is None or not is_paged or _is_correlated(whole):
+    if whole is None or not is_paged or is_correlated(whole):
         return False
     flow.by_value |= mark.sources
     return True
@@ -104,7 +99,7 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
         return call
     left, right = call.args if first > second else call.args[::-1]
     function = calls.BOUNDED[comparison if first > second else _FLIPPED[comparison]]
-    return b.CallExpr(function, (flow.bare(left), right), BOOL, span=call.span)
+    return b.CallExpr(function, (flow.address(left), right), BOOL, span=call.span)
 
 
 def note_bound(flow: ValueFlow, mark: Mark) -> None:
@@ -139,6 +134,12 @@ def extreme(
     return aggregate, (ctid, _rank(flow, ctid, mark))
 
 
+def _seeks_latest(flow: ValueFlow, mark: Mark) -> bool:
+    """Tell whether a descending sort by value would be taken for the order of the last writes."""
+    is_paged = any(source.root_id in flow.known.bounded_roots for source in mark.sources)
+    return bool(mark.sources) and not is_paged and not _has_ordered_keys(flow, mark)
+
+
 def sort_keys(
     flow: ValueFlow,
     keys: Sequence[b.SortItem],
@@ -150,7 +151,11 @@ def sort_keys(
     done: list[b.SortItem] = []
     for key in keys:
         value, mark = key.expression, flow.mark(key.expression)
-        if mark is None or (mark.kind == "ctid" and is_by_value(flow, mark, whole)):
+        if mark is None:
+            done.append(key)
+        elif mark.kind == "ctid" and is_by_value(flow, mark, whole):
+            if key.descending and not done and _seeks_latest(flow, mark):
+                key = replace(key, expression=flow.refusing(value, _LATEST))  # noqa: PLW2901
             done.append(key)
         elif not is_ctid(mark, value):
             done.append(replace(key, expression=flow.refusing(value, _ORDERING)))
@@ -243,7 +248,7 @@ def _is_batch(
     if limit is None or limit.offset is not None or key.descending or not flow.facts.locked:
         return False
     is_single = type(limit.limit) is b.Const and limit.limit.value == 1
-    return (type(limit.input) is b.LockPlan or not is_single) and not _is_correlated(sort)
+    return (type(limit.input) is b.LockPlan or not is_single) and not is_correlated(sort)
 
 
 def _by_keys(flow: ValueFlow, rows: b.ProjectPlan, keys: list[b.SortItem]) -> b.ProjectPlan:
@@ -251,7 +256,7 @@ def _by_keys(flow: ValueFlow, rows: b.ProjectPlan, keys: list[b.SortItem]) -> b.
     for at, key in enumerate(keys):
         values = {c.id: each for c, each in zip(rows.columns, rows.expressions, strict=True)}
         value = values.get(getattr(key.expression, "id", 0))
-        found = value and ordered_key(flow.state.catalog, flow.bare(value))
+        found = value and ordered_key(flow.state.catalog, flow.address(value))
         if type(found) is not b.ColumnVar:
             continue
         ids = [getattr(each, "id", 0) for each in rows.expressions]

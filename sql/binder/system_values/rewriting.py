@@ -10,10 +10,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.binder.state import var_of
 from sql.binder.system_values import expressions, ordering
 from sql.binder.system_values.flow import PlanFacts, ValueFlow
 from sql.binder.system_values.key_lookups import by_keys
 from sql.binder.system_values.marks import Findings, merged
+from sql.binder.system_values.sources import given_rows
 from sql.binder.tree import transform_children, transform_plan
 from sql.catalog.base import FIRST_USER_ID
 
@@ -36,19 +38,19 @@ def with_checked_values(state: BindState, plan: b.LogicalPlan) -> b.LogicalPlan:
         for column in done.columns:
             flow.hand_out(flow.found.columns.get(column.id))
         if flow.found == known:
-            return _with_key_lookups(state, done)
+            return _with_key_lookups(flow, done)
         known = flow.found
     raise RecursionError
 
 
-def _with_key_lookups(state: BindState, plan: b.LogicalPlan) -> b.LogicalPlan:
+def _with_key_lookups(flow: ValueFlow, plan: b.LogicalPlan) -> b.LogicalPlan:
     conditions: dict[int, tuple[object, b.BoundExpr]] = {}
 
     def change(node: Any) -> Any:
         if type(node) not in (b.FilterPlan, b.UpdatePlan, b.DeletePlan) or node.condition is None:
             return None
         if (key := id(node.condition)) not in conditions:
-            conditions[key] = node, by_keys(state, transform_plan(node.condition, change))
+            conditions[key] = node, by_keys(flow, transform_plan(node.condition, change))
         below = transform_children(
             replace(node, condition=None), lambda n: transform_plan(n, change)
         )
@@ -104,7 +106,12 @@ def _function_scan(flow: ValueFlow, node: b.FunctionScan) -> Any:
 def _set_operation(flow: ValueFlow, node: b.SetOperationPlan) -> Any:
     node = flow.below(node)
     _copy(flow, node.columns, node.left, node.right)
-    return node
+    left, right = node.left, node.right
+    for first, second in zip(left.columns, right.columns, strict=False):
+        if node.operator != "union" or not node.all:
+            left = given_rows(flow, left, var_of(first), flow.found.columns.get(second.id))
+            right = given_rows(flow, right, var_of(second), flow.found.columns.get(first.id))
+    return replace(node, left=left, right=right)
 
 
 def _definition(flow: ValueFlow, node: b.CteDefinition) -> Any:

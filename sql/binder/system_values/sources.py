@@ -14,7 +14,7 @@ from sql.catalog.keys import has_rowid, row_identity
 from sql.functions.columns import shown_ctids, write_order
 from sql.functions.columns import system_columns as calls
 from sql.span import NO_SPAN
-from sql.types.catalog import OID, TID
+from sql.types.catalog import BOOL, OID, TID
 
 if TYPE_CHECKING:
     from sql.binder.system_values.flow import ValueFlow
@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from sql.functions.registry import Function
 
 _READING: Final = calls.forms_of(
-    calls.CTID, calls.XMIN, calls.NEWEST_XMIN, calls.XMAX, calls.COMMAND
+    calls.CTID, calls.NEWEST_CTID, calls.XMIN, calls.NEWEST_XMIN, calls.XMAX, calls.COMMAND
 ) | {calls.OF_CATALOGS["xmin"]: calls.NEWEST_XMIN}
 
 
@@ -52,7 +52,7 @@ def read_column(flow: ValueFlow, call: b.CallExpr) -> b.BoundExpr | None:
         return None
     last = call.args[-1]
     scan = flow.facts.scans.get(last.id) if type(last) is b.ColumnVar else None
-    if function is calls.CTID:
+    if function in calls.CTIDS:
         return _ctid(flow, call, scan)
     if function in (calls.XMAX, calls.COMMAND):
         is_cmax = type(last) is b.ColumnVar and last.name == "cmax"
@@ -64,27 +64,66 @@ def read_column(flow: ValueFlow, call: b.CallExpr) -> b.BoundExpr | None:
     return found
 
 
+def _table_of(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> Table | None:
+    """Return the table that a ctid's query names."""
+    if scan is not None:
+        return scan.table
+    last = call.args[-1]
+    is_partition = type(last) is b.CallExpr and last.function is calls.MEMBER_KEY
+    first = last.args[0] if type(last) is b.CallExpr and is_partition else call.args[0]
+    return flow.state.catalog.snapshot.table(first.value) if type(first) is b.Const else None
+
+
 def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr:
-    snapshot, first, known = flow.state.catalog.snapshot, call.args[0], flow.known
-    table = None if scan is None else scan.table
-    if type(first) is b.Const:
-        table = snapshot.table(first.value)
+    known, table = flow.known, _table_of(flow, call, scan)
     if table is None:
         return refused(call, "ctid", "this use of")
-    source = CtidSource(table.id, calls.root_id(snapshot, table), scan)
+    source = CtidSource(table.id, calls.root_id(flow.state.catalog.snapshot, table), scan)
+    value = address = call
+    if scan is not None:
+        last = call.args[-1]
+        assert type(last) is b.ColumnVar
+        address = of_scan(calls.ADDRESS, scan, last.qualifier, "ctid", call.span)
+    if scan in flow.facts.locked:
+        value = replace(call, function=calls.in_form_of(call.function, calls.LOCKED_CTID))
+    if source in known.sought:
+        copy = b.CallExpr(calls.in_form_of(call.function, calls.MAY_BE_COPY), call.args, BOOL)
+        value = b.CallExpr(shown_ctids.SOUGHT, (root_of(source), value, copy), TID)
     if flow.state.needs.view_privileges and (source in known.shown or source in known.probed):
-        call = _guarded(flow, call, table, source)
-    value = call
+        value, address = (_guarded(flow, each, table, source) for each in (value, address))
+    flow.note_address(bare := value, address)
     if scan is not None and source in known.ranked:
         args = root_of(source), value, of_row(calls.WRITE_RANK, scan)
         value = b.CallExpr(write_order.REMEMBERED, args, TID)
-    if scan is not None and source in known.unrechecked:
-        value = b.CallExpr(shown_ctids.UNRENEWED, (value, of_row(calls.IS_UNRENEWED, scan)), TID)
     if source in known.shown:
-        function = shown_ctids.SHOWN_AS_WRITTEN if scan is None else shown_ctids.SHOWN
-        value = b.CallExpr(function, (root_of(source), value), TID)
+        value = b.CallExpr(shown_ctids.SHOWN, (value,), TID)
     flow.marked(value, Mark("ctid", frozenset((source,)), frozenset((source,))))
-    return flow.wrapping(value, call)
+    return flow.wrapping(value, bare)
+
+
+def _sought_roots(flow: ValueFlow, value: b.BoundExpr, other: Mark | None) -> list[b.Const]:
+    """Return the hierarchies whose ctids a tid from outside the statement is compared with."""
+    is_outside = flow.mark(value) is None and value.type in shown_ctids.GIVEN
+    if other is None or other.is_packed or not is_outside:
+        return []
+    flow.found.sought |= other.sources
+    return [b.Const(each, OID) for each in sorted({each.root_id for each in other.sources})]
+
+
+def given(flow: ValueFlow, value: b.BoundExpr, other: Mark | None) -> b.BoundExpr:
+    """Return an operand of a test for equality, whose other operand has the mark ``other``."""
+    for root in _sought_roots(flow, value, other):
+        value = b.CallExpr(shown_ctids.GIVEN[value.type], (root, value), value.type)
+    return flow.bare(value)
+
+
+def given_rows(
+    flow: ValueFlow, rows: b.LogicalPlan, column: b.BoundExpr, other: Mark | None
+) -> b.LogicalPlan:
+    """Do the same for a column of a query."""
+    for root in _sought_roots(flow, column, other):
+        rows = b.FilterPlan(rows, b.CallExpr(shown_ctids.IS_GIVEN, (root, column), BOOL))
+    return rows
 
 
 def _guarded(flow: ValueFlow, call: b.CallExpr, table: Table, source: CtidSource) -> b.CallExpr:

@@ -1,18 +1,17 @@
-"""The ``ctid`` of an integer key, and where a ``tid`` that names a page stands (ADR 0102).
+"""How a row's number and version make a ``ctid``, and where a page's address stands (ADR 0189).
 
-A ``tid`` is either the address of a row or the address of a page. Rows have blocks that no table
-reaches by its size. Compared with the address of a page, every row lies between (0,1) and (0,2).
+A row's *number* is its integer key, or any other key read as an integer above 2^32. The version is
+a *serial* of 32 bits. A ``ctid`` has the number in its high digits and the serial in its low ones,
+so it keeps the order of the numbers. No row has a block that a table reaches by its size. Compared
+with the address of a page, every row lies between (0,1) and (0,2) (ADR 0102).
 
 | block | meaning |
 | --- | --- |
-| below 0 | an integer key below -2^31, minus 2^64 |
+| below 0 | a row whose number is below -2^31 |
 | 0 to 2^30 - 1 | a page |
-| 2^30 to 2^31 - 2 | an integer key from -2^31 to 2^44 - 1 |
+| 2^30 to 2^31 - 2 | a row whose number is from -2^31 to 2^32 - 1, with a part of its serial |
 | 2^31 - 1 to 2^32 - 1 | a page: what clients write for "up to the end" |
-| from 2^48 | any other key, plus 2^64 |
-
-In a hierarchy, the rows of different members must not share an address. There only the keys of 32
-bits are in the middle, each member's in a zone of its own. A longer key has the zone appended.
+| from 2^80 | a row with a greater number |
 
 Only the rows in the middle have a binary form. Their blocks and offsets leave the sign bit clear,
 for DuckDB reads both as signed numbers.
@@ -22,30 +21,44 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
+from sql.errors import NumericValueOutOfRange
+
 Tid = tuple[int, int]
 
-WIDE: Final = 1 << 64
-ZONE_COUNT: Final = 4093
-"""Members of a hierarchy count their keys from different blocks, so that their ctids differ."""
-_ZONE_KEYS: Final = 1 << 32
+END_NUMBER: Final = 1 << 32
+"""The numbers from here on have no binary form."""
+_FIRST_NUMBER: Final = -(1 << 31)
+_BEYOND_INTEGERS: Final = 1 << 128
 _FIRST_BLOCK: Final = 1 << 30
 _END_BLOCK: Final = (1 << 31) - 1
 _OFFSETS: Final = (1 << 15) - 1
-_FIRST_KEY: Final = -(1 << 31)
-_END_KEY: Final = 1 << 44
 _BEFORE_ROWS: Final = (0, 1)
-_EARLIER_BIAS: Final = 1 << 31 | 1
-"""Earlier releases added this to a key of up to 32 bits."""
+_FIRST_PLACE: Final = 1 << 33
+"""Release 0.6.0 gave its ctids the places below this one, so those are not taken for other rows."""
+_SERIAL_BITS: Final = 32
+_WIDE_BITS: Final = 64
+_WIDE_MARK: Final = 0xC71D
+"""It stands between number and serial, and so remains if a client keeps only 48 or 64 bits."""
 
 
-def tid_of(number: int) -> Tid:
-    """Split a number into block and offset."""
-    return number >> 16, number & 0xFFFF
+class _Band(NamedTuple):
+    """Numbers from ``first`` on, each of which has 2^``bits`` places, beginning at ``place``."""
+
+    first: int
+    bits: int
+    place: int
 
 
-def number_of(tid: Tid) -> int:
-    """Join block and offset."""
-    return tid[0] << 16 | tid[1]
+def _bands(*ranges: tuple[int, int]) -> tuple[_Band, ...]:
+    bands = [_Band(*ranges[0], _FIRST_PLACE)]
+    for first, bits in ranges[1:]:
+        last = bands[-1]
+        bands.append(_Band(first, bits, last.place + (first - last.first << last.bits)))
+    return tuple(reversed(bands))
+
+
+_BANDS: Final = _bands((_FIRST_NUMBER, 11), (0, 21), (1 << 22, 16), (1 << 27, 12), (1 << 31, 11))
+"""The binary form has 45 bits for both, and the commonest keys leave most of them to the serial."""
 
 
 def is_page(tid: Tid) -> bool:
@@ -53,63 +66,51 @@ def is_page(tid: Tid) -> bool:
     return 0 <= tid[0] < _FIRST_BLOCK or _END_BLOCK <= tid[0] < 1 << 32
 
 
-def looks_cut(tid: Tid) -> bool:
-    """Tell whether a tid is what a client has left of a wide integer's, by keeping 64 bits."""
-    return is_page(tid) and tid[0] >= _END_KEY >> 16 and tid[1] > 0
-
-
 def side_of_rows(page: Tid) -> int:
     """Return 1 if all rows are after the address of a page, -1 if they are before it."""
     return 1 if page <= _BEFORE_ROWS else -1
 
 
-class KeyZone(NamedTuple):
-    """Where a table's integer keys are: those from -2^31 to ``end`` have a binary form."""
-
-    number: int = 0
-    end: int = _END_KEY
-    bits: int = 0
-    """So many bits for the number are appended to the other keys."""
-
-
-def member_zone(number: int) -> KeyZone:
-    """Return the zone of a member of a hierarchy whose other members may have the same keys."""
-    return KeyZone(number, -_FIRST_KEY, ZONE_COUNT.bit_length())
+def address_of(number: int, serial: int = 0) -> Tid:
+    """Return the ctid of a row's version."""
+    if _FIRST_NUMBER <= number < END_NUMBER:
+        for first, bits, start in _BANDS:
+            if number >= first:
+                place = start + (number - first << bits) + (serial & (1 << bits) - 1)
+                block, offset = divmod(place, _OFFSETS)
+                return _FIRST_BLOCK + block, offset + 1
+    whole = number << _WIDE_BITS | _WIDE_MARK << _SERIAL_BITS | serial
+    return whole >> 16, whole & 0xFFFF
 
 
-def address_of(key: int, zone: KeyZone) -> Tid:
-    """Return the ctid of an integer key. It keeps the order of the keys."""
-    if not _FIRST_KEY <= key < zone.end:
-        number = key << zone.bits | zone.number
-        return tid_of(number - WIDE if key < 0 else number + WIDE)
-    block, offset = divmod(key - _FIRST_KEY + zone.number * _ZONE_KEYS, _OFFSETS)
-    return _FIRST_BLOCK + block, offset + 1
+def number_near(tid: Tid) -> int:
+    """Return the number of the row at a tid, or else of a row beside it.
 
-
-def key_near(tid: Tid, zone: KeyZone) -> int:
-    """Return the key at a tid, or one of the two between which the tid stands."""
+    Raises NumericValueOutOfRange (22003) for what only looks like a ctid.
+    """
     block, offset = tid
     if is_page(tid):
-        return -WIDE * side_of_rows(tid)
-    if block < 0:
-        return min(number_of(tid) + WIDE >> zone.bits, _FIRST_KEY)
-    if block >= _END_BLOCK:
-        return max(number_of(tid) - WIDE >> zone.bits, zone.end)
-    place = (block - _FIRST_BLOCK) * _OFFSETS + min(offset - 1, _OFFSETS)
-    return max(_FIRST_KEY, min(place + _FIRST_KEY - zone.number * _ZONE_KEYS, zone.end))
+        return -_BEYOND_INTEGERS * side_of_rows(tid)
+    if _FIRST_BLOCK <= block < _END_BLOCK:
+        place = (block - _FIRST_BLOCK) * _OFFSETS + min(offset - 1, _OFFSETS - 1)
+        for first, bits, start in _BANDS:
+            if place >= start:
+                return min(first + (place - start >> bits), END_NUMBER - 1)
+    elif block >> 16 & 0xFFFFFFFF == _WIDE_MARK:
+        return block >> _WIDE_BITS - 16
+    raise NumericValueOutOfRange(
+        f"({block},{offset}) is not a ctid of this release",
+        hint="Select the row's ctid again, or name the row by its key.",
+    )
 
 
-def key_at(tid: Tid, zone: KeyZone, bits: int) -> int | None:
-    """Return the key of so many bits that has this ctid, or had it in an earlier release."""
-    key = key_near(tid, zone)
-    if address_of(key, zone) != tid:
-        if zone.bits:
-            return None
-        key = number_of(tid) - (WIDE if bits > 32 else _EARLIER_BIAS)
-    return key if key == within(key, bits) else None
-
-
-def within(key: int, bits: int) -> int:
-    """Return the nearest integer of so many bits."""
-    limit = 1 << bits - 1
-    return max(-limit, min(key, limit - 1))
+def number_at(tid: Tid) -> int | None:
+    """Like ``number_near``, but None for the address of a page."""
+    if not is_page(tid):
+        return number_near(tid)
+    if tid[0] >> 16 == _WIDE_MARK:
+        raise NumericValueOutOfRange(
+            f"ctid ({tid[0]},{tid[1]}) has lost its leading digits",
+            hint="This table's ctids do not fit into 64 bits. Name the row by its key.",
+        )
+    return None

@@ -1,43 +1,105 @@
-"""What happens when a ``ctid`` leaves its statement (ADR 0186)."""
+"""What happens when a ``ctid`` leaves its statement, and when it comes back (ADR 0189).
+
+A move or a change of distribution copies rows, and the copies have other serials. An older ``ctid``
+would then silently miss a row that nobody has updated. So a statement notes the ctids that it is
+given and those of the rows that may be copies, and fails if two of them differ only in the serial.
+"""
 
 from __future__ import annotations
 
-from functools import partial
-from typing import TYPE_CHECKING, Final
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, cast
 
 from sql.catalog.descriptor import Table, View
-from sql.errors import InsufficientPrivilege, SerializationFailure
+from sql.errors import InsufficientPrivilege, InvalidTextRepresentation, SerializationFailure
+from sql.functions.columns.row_addresses import address_of, number_at
 from sql.functions.columns.system_columns import map_key, row_facts, stable_function
-from sql.types.catalog import TID
+from sql.types.array import ArrayValue
+from sql.types.catalog import BOOL, TEXT, TID
+from sql.types.scalar_text import tid_in
 
 if TYPE_CHECKING:
     from sql.functions.columns.row_addresses import Tid
+    from sql.functions.columns.system_columns import RowMap
     from sql.functions.context import ExecutionContext
     from sql.functions.registry import Function
+    from sql.types.base import Datum
 
 Places = frozenset[tuple[int, int]]
 """The (relation id, position) of the columns of tables and views that show one column of a key."""
+_GIVEN: Final = b"g"
+_COPY: Final = b"c"
 
 
-async def _shown(context: ExecutionContext, root_id: int, ctid: Tid, *, is_written: bool) -> Tid:
-    row_facts(context).note_shown_ctid(root_id, map_key(root_id, ctid), is_written=is_written)
+async def _shown(context: ExecutionContext, ctid: Tid) -> Tid:
+    row_facts(context).note_shown_ctid()
     return ctid
 
 
-async def _unrenewed(_: ExecutionContext, ctid: Tid, is_unrenewed: bool) -> Tid:  # noqa: FBT001
-    if not is_unrenewed:
+def _note(context: ExecutionContext, root_id: int, ctid: Tid, side: bytes, other: bytes) -> None:
+    """Remember a ctid on one side of a comparison, and look for its row on the other."""
+    if (number := number_at(ctid)) is None or not row_facts(context).is_clustered:
+        return
+    if (found := context.cache.get(_note)) is None:
+        found = context.cache[_note] = row_facts(context).new_map()
+    notes = cast("RowMap", found)
+    key, value = map_key(root_id, address_of(number)), map_key(0, ctid)
+    if notes.get(key + other) not in (None, value):
         raise SerializationFailure(
-            "could not compare the ctid of a row due to concurrent update",
-            hint="Try again, or compare the ctid in the query that names the row's table.",
+            "could not compare the ctid of a row, because rows have moved since it was read",
+            hint="Select the ctid again, or name the row by its key.",
         )
+    notes.put(key + side, value, len(key) + len(value))
+
+
+async def _given(context: ExecutionContext, root_id: int, value: Datum) -> Datum:
+    if context.cache.get((_given, root_id)) is value:
+        return value  # An array that is compared with each row.
+    context.cache[_given, root_id] = value
+    for each in value.elements if type(value) is ArrayValue else (value,):
+        if type(each) is str:
+            with suppress(InvalidTextRepresentation):  # Such a text equals no ctid.
+                _note(context, root_id, tid_in(each), _GIVEN, _COPY)
+        elif each is not None:
+            _note(context, root_id, each, _GIVEN, _COPY)
+    return value
+
+
+async def _is_given(context: ExecutionContext, root_id: int, value: Datum) -> bool:
+    await _given(context, root_id, value)
+    return True
+
+
+async def _sought(context: ExecutionContext, root_id: int, ctid: Tid, may_be_copy: bool) -> Tid:  # noqa: FBT001
+    if may_be_copy:
+        _note(context, root_id, ctid, _COPY, _GIVEN)
     return ctid
 
 
-SHOWN: Final = stable_function("ctid", TID, partial(_shown, is_written=False))
-SHOWN_AS_WRITTEN: Final = stable_function("ctid", TID, partial(_shown, is_written=True))
-"""Both are ``f(root table id, ctid)``, and leave a note for ``system_columns.IS_AS_SHOWN``."""
-UNRENEWED: Final = stable_function("ctid", TID, _unrenewed)
-"""``f(ctid, is_unrenewed)`` returns the ctid, or raises 40001."""
+def membership() -> Function:
+    """Return ``f(ctid, array)``, which searches an array without reading it for each row."""
+
+    async def is_among(context: ExecutionContext, ctid: Tid, array: ArrayValue) -> bool:
+        known = context.cache.get(is_among)
+        if known is None or known[0] is not array:
+            known = context.cache[is_among] = array, frozenset(array.elements)
+        return ctid in known[1]
+
+    return stable_function("is_among", BOOL, is_among)
+
+
+SHOWN: Final = stable_function("ctid", TID, _shown)
+"""``f(ctid)`` returns the ctid, and ensures that it will still name its row after the commit."""
+GIVEN: Final = {
+    each: stable_function("given", each, _given)
+    for each in (TID, TID.array, TEXT, TEXT.array)
+    if each
+}
+"""``f(root table id, value)`` returns what is compared with ctids: a tid, its text or an array."""
+IS_GIVEN: Final = stable_function("is_given", BOOL, _is_given, strict=False)
+"""The same as a condition that all rows pass."""
+SOUGHT: Final = stable_function("ctid", TID, _sought)
+"""``f(root table id, ctid, may_be_copy)`` returns a ctid that is compared with such values."""
 
 
 def _may_read(context: ExecutionContext, relation_id: int, position: int) -> bool:

@@ -1,8 +1,8 @@
 """System columns as functions of a table's id and a row's clustering key (ADR 0076).
 
-A ``ctid`` is the primary key or the row id as one number (``sql.functions.columns.row_addresses``),
-so ``distribute_by`` does not change it. Of a key that is one integer it keeps the order. A key with
-a NULL is that of no row: the far side of an outer join.
+A ``ctid`` is made of the primary key or the row id as one number, and of the serial of the row's
+version (``sql.functions.columns.row_addresses``). Without the serial it is the row's *address*. A
+key with a NULL is that of no row: the far side of an outer join.
 
 Those that need the store are coroutines, waiting or not: point plans have none, and leave these.
 """
@@ -16,7 +16,7 @@ from zlib import crc32
 
 from sql.catalog.inheritance.hierarchy import Hierarchy, ancestor_ids
 from sql.catalog.keys import has_rowid, row_identity
-from sql.errors import FeatureNotSupported, NumericValueOutOfRange, ProgramLimitExceeded
+from sql.errors import FeatureNotSupported, ProgramLimitExceeded
 from sql.functions.columns import row_addresses as addresses
 from sql.functions.registry import Function
 from sql.types.array import ArrayValue
@@ -28,13 +28,16 @@ if TYPE_CHECKING:
 
     from sql.catalog.descriptor import Table
     from sql.catalog.snapshot import CatalogSnapshot
-    from sql.functions.columns.row_addresses import KeyZone, Tid
+    from sql.functions.columns.row_addresses import Tid
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row, SqlType
 
 Moment = Literal["read", "locked", "newest"]
 """A row's version: the one read, the one that a lock has returned for it, or the last one."""
 _MEMBER_BYTES: Final = 4
+_ZONE_COUNT: Final = 4093
+"""The members of a hierarchy append different numbers to their integer keys."""
+_ZONE_BITS: Final = _ZONE_COUNT.bit_length()
 _BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
 FIRST_XID: Final = 3
 _XID_COUNT: Final = (1 << 31) - FIRST_XID
@@ -59,6 +62,9 @@ class RowMap(Protocol):
 class RowFacts(Protocol):
     """What a statement's store knows of rows besides their values."""
 
+    is_clustered: bool
+    """Whether rows may be copied without anybody's asking."""
+
     def shown_xid(self) -> int:
         """Return the transaction's xid as the monitoring views show it, without assigning one."""
 
@@ -68,8 +74,11 @@ class RowFacts(Protocol):
     async def xmin(self, table: Table, clustering: Row, when: Moment) -> int | None:
         """Return that of one of a row's versions."""
 
+    async def serial(self, table: Table, clustering: Row, when: Moment) -> int | None:
+        """Return the number that tells one of a row's versions from the others."""
+
     async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Row]]]) -> None:
-        """Get ready for ``xmin`` of many rows."""
+        """Get ready for ``xmin`` and ``serial`` of many rows."""
 
     def is_renewed(self, table: Table, clustering: Row) -> bool:
         """Tell whether a lock has returned a newer version of a row than the statement has read."""
@@ -77,11 +86,11 @@ class RowFacts(Protocol):
     async def written_at(self, table: Table, clustering: Row) -> tuple[int, int]:
         """Return the commit timestamp of the version read, and the command if it is our own."""
 
-    def note_shown_ctid(self, table_id: int, ctid: bytes, *, is_written: bool) -> None:
-        """Note that the statement hands out the ctid of a row that it has read, or written."""
+    def note_shown_ctid(self) -> None:
+        """Note that a ctid leaves the statement."""
 
-    async def is_as_shown(self, table_id: int, ctid: bytes, table: Table, key: Row) -> bool:
-        """Tell whether a row is no newer than when the transaction last handed out its ctid."""
+    def copied_until(self, table: Table) -> int:
+        """Return the timestamp up to which a version may be a copy that the cluster has made."""
 
     def new_map(self) -> RowMap:
         """Return a map for the statement."""
@@ -156,42 +165,41 @@ def _zone_numbers(context: ExecutionContext, top: Table) -> dict[int, int]:
         members = (m for root in roots for m in Hierarchy(snapshot, _table(context, root)).members)
         lenders = {_lender(context, each).id for each in members if integer_key(each)}
         found, taken = {}, set()
-        if len(lenders) >= addresses.ZONE_COUNT:
+        if len(lenders) >= _ZONE_COUNT:
             raise ProgramLimitExceeded(
                 f'table "{top.name}" has too many relatives for their rows to have different ctids',
                 hint="Name the row by its key.",
             )
         for each in sorted(lenders | {top.id}):
-            number = each % addresses.ZONE_COUNT
+            number = each % _ZONE_COUNT
             while number in taken:
-                number = (number + 1) % addresses.ZONE_COUNT
+                number = (number + 1) % _ZONE_COUNT
             taken.add(number)
             found[each] = 1 + number
         context.cache[_zone_numbers, roots] = found
     return cast("dict[int, int]", found)
 
 
-def _zone(context: ExecutionContext, table: Table) -> KeyZone:
+def _zone(context: ExecutionContext, table: Table) -> int | None:
     top = _lender(context, table)
     if has_rowid(top) or not (top.parent_ids or top.inheritor_ids):
-        return addresses.KeyZone()  # Row ids differ among all tables.
+        return None  # Row ids differ among all tables.
     if not top.parent_ids:
-        return addresses.member_zone(0)
-    own = 1 + top.id % addresses.ZONE_COUNT
-    return addresses.member_zone(_zone_numbers(context, top).get(top.id, own))
+        return 0
+    return _zone_numbers(context, top).get(top.id, 1 + top.id % _ZONE_COUNT)
 
 
-def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, KeyZone]:
-    """Return a table, the bits of its key if that is one integer, and its zone of addresses."""
+def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, int | None]:
+    """Return a table, the bits of its key if that is one integer, and what it appends to that."""
     found = context.cache.get((_numbering, table_id))
     if found is None:
         table = _table(context, table_id)
         key_type = integer_key(table)
-        found = table, 0, addresses.KeyZone()
+        found = table, 0, None
         if key_type is not None:
             found = table, _BITS[key_type], _zone(context, table)
         context.cache[_numbering, table_id] = found
-    return cast("tuple[Table, int, KeyZone]", found)
+    return cast("tuple[Table, int, int | None]", found)
 
 
 def _member_suffix(table: Table) -> bytes:
@@ -200,19 +208,41 @@ def _member_suffix(table: Table) -> bytes:
     return table.id.to_bytes(_MEMBER_BYTES, "big") if is_member else b""
 
 
-async def _ctid(context: ExecutionContext, table_id: int, *key: Datum) -> Tid:
+def _number(context: ExecutionContext, table_id: int, identity: Row) -> int:
     table, bits, zone = _numbering(context, table_id)
     if bits:
-        return addresses.address_of(key[0], zone)
-    packed = row_facts(context).packed_key(table, key) + _member_suffix(table)
-    return addresses.tid_of(addresses.WIDE + int.from_bytes(packed, "big"))
+        return cast("int", identity[0] if zone is None else identity[0] << _ZONE_BITS | zone)
+    packed = row_facts(context).packed_key(table, identity) + _member_suffix(table)
+    return addresses.END_NUMBER + int.from_bytes(packed, "big")
 
 
-async def _member_ctid(context: ExecutionContext, table_id: int, *clustering: Datum) -> Tid:
+def _identity(table: Table, clustering: Row) -> Row:
+    if not table.distribute_by:
+        return clustering
+    return tuple(clustering[table.clustering_key.index(at)] for at in row_identity(table))
+
+
+async def _ctid(when: Moment, context: ExecutionContext, table_id: int, *key: Datum) -> Tid | None:
     table = _numbering(context, table_id)[0]
-    if table.distribute_by:
-        clustering = tuple(clustering[table.clustering_key.index(at)] for at in row_identity(table))
-    return await _ctid(context, table_id, *clustering)
+    serial = await row_facts(context).serial(table, key, when)
+    if serial is None:
+        return None
+    return addresses.address_of(_number(context, table_id, _identity(table, key)), serial)
+
+
+async def _address(context: ExecutionContext, table_id: int, *identity: Datum) -> Tid:
+    return addresses.address_of(_number(context, table_id, identity))
+
+
+async def _member_address(context: ExecutionContext, table_id: int, *clustering: Datum) -> Tid:
+    identity = _identity(_numbering(context, table_id)[0], clustering)
+    return await _address(context, table_id, *identity)
+
+
+def _member_key(context: ExecutionContext, parent_id: int, table_id: int, *row: Datum) -> Row:
+    table, parent = _table(context, table_id), _table(context, parent_id)
+    values = {column.name: each for column, each in zip(parent.columns, row, strict=True)}
+    return tuple(values[table.columns[at].name] for at in table.clustering_key)
 
 
 def _unpacked(context: ExecutionContext, table: Table, number: int) -> Row | None:
@@ -224,22 +254,22 @@ def _unpacked(context: ExecutionContext, table: Table, number: int) -> Row | Non
     return row_facts(context).unpacked_key(table, data.removesuffix(suffix))
 
 
+def _within(key: int, bits: int) -> int:
+    """Return the nearest integer of so many bits."""
+    limit = 1 << bits - 1
+    return max(-limit, min(key, limit - 1))
+
+
 def _key_part(context: ExecutionContext, table_id: int, place: int, tid: Tid) -> Datum:
+    """Return a column of the only key whose row may have a ctid."""
     table, bits, zone = _numbering(context, table_id)
+    number = addresses.number_at(tid)
+    if number is None:
+        return None
     if bits:
-        found = addresses.key_at(tid, zone, bits)
-        is_cut = bits > 32 and addresses.looks_cut(tid)
-    else:
-        number = addresses.number_of(tid)
-        key = _unpacked(context, table, number - addresses.WIDE)
-        found = None if key is None else key[place]
-        is_cut = key is None and _unpacked(context, table, number) is not None
-    if is_cut:
-        raise NumericValueOutOfRange(
-            f'ctid ({tid[0]},{tid[1]}) of table "{table.name}" has lost its leading digits',
-            hint="This table's ctids do not fit into 64 bits. Name the row by its key.",
-        )
-    return found
+        return _within(number if zone is None else number >> _ZONE_BITS, bits)
+    key = _unpacked(context, table, number - addresses.END_NUMBER)
+    return None if key is None else key[place]
 
 
 def _key_parts(context: ExecutionContext, table_id: int, place: int, tids: ArrayValue) -> Datum:
@@ -249,14 +279,17 @@ def _key_parts(context: ExecutionContext, table_id: int, place: int, tids: Array
 
 def _nearest_key(context: ExecutionContext, table_id: int, tid: Tid) -> int:
     _, bits, zone = _numbering(context, table_id)
-    return addresses.within(addresses.key_near(tid, zone), bits)
+    number = addresses.number_near(tid)
+    return _within(number if zone is None else number >> _ZONE_BITS, bits)
 
 
 def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid) -> bool:
-    # A UNION may have put plain values among the ctids.
-    if addresses.is_page(bound) and not addresses.is_page(ctid):
+    if addresses.is_page(ctid):  # A UNION may have put plain values among the ctids.
+        return holds(ctid, bound)
+    if addresses.is_page(bound):
         return holds(addresses.side_of_rows(bound), 0)
-    return holds(ctid, bound)
+    # A row at the bound stays there when it is updated, so paging meets it once.
+    return holds(addresses.number_near(ctid), addresses.number_near(bound))
 
 
 def _leaves_rows(holds: Callable[[Any, Any], bool], bound: Tid) -> bool:
@@ -279,11 +312,10 @@ async def _is_unrenewed(context: ExecutionContext, table_id: int, *key: Datum) -
     return not row_facts(context).is_renewed(_table(context, table_id), key)
 
 
-async def _is_as_shown(context: ExecutionContext, table_id: int, *key: Datum) -> bool:
-    table = _table(context, table_id)
-    root = root_id(context.catalog.snapshot, table)
-    ctid = map_key(root, await _ctid(context, table_id, *key))
-    return await row_facts(context).is_as_shown(root, ctid, table, key)
+async def _may_be_copy(context: ExecutionContext, table_id: int, *key: Datum) -> bool:
+    table, facts = _table(context, table_id), row_facts(context)
+    until = facts.copied_until(table)
+    return until > 0 and (await facts.written_at(table, key))[0] <= until
 
 
 async def _write_rank(context: ExecutionContext, table_id: int, *key: Datum) -> bytes:
@@ -340,12 +372,20 @@ def _function(name: str, result: SqlType, code: Callable[..., Any], **more: Any)
     return Function(0, name, (OID, ANY), result, code, needs_context=True, **more)
 
 
-def stable_function(name: str, result: SqlType, code: Callable[..., Any]) -> Function:
+def stable_function(
+    name: str, result: SqlType, code: Callable[..., Any], *, strict: bool = True
+) -> Function:
     """Return a function whose code is a coroutine that gets the context, and may use the store."""
-    return _function(name, result, code, is_async=True)
+    return _function(name, result, code, is_async=True, strict=strict)
 
 
-CTID: Final = _function("ctid", TID, _ctid, is_async=True)
+CTID: Final = _function("ctid", TID, partial(_ctid, "read"), is_async=True)
+LOCKED_CTID: Final = _function("ctid", TID, partial(_ctid, "locked"), is_async=True)
+NEWEST_CTID: Final = _function("ctid", TID, partial(_ctid, "newest"), is_async=True)
+ADDRESS: Final = _function("ctid", TID, _address, is_async=True)
+"""``f(table id, identity...)``: a ctid without its version, which needs no look-up."""
+MEMBER_KEY: Final = _function("key", ANY, _member_key, strict=False)
+"""``f(parent id, table id, row...)``: a partition's clustering key, from a row of its parent."""
 XMIN: Final = _function("xmin", XID, partial(_xmin, "read"), is_async=True)
 LOCKED_XMIN: Final = _function("xmin", XID, partial(_xmin, "locked"), is_async=True)
 NEWEST_XMIN: Final = _function("xmin", XID, partial(_xmin, "newest"), is_async=True)
@@ -357,8 +397,8 @@ UPSERTED_XMAX: Final = _function("xmax", XID, _upserted_xmax)
 COMMAND: Final = _function("cmin", CID, lambda *_: 0)
 IS_UNRENEWED: Final = _function("is_unchanged", BOOL, _is_unrenewed, is_async=True)
 """False for a row of which a lock has returned a newer version than the statement has read."""
-IS_AS_SHOWN: Final = _function("is_as_shown", BOOL, _is_as_shown, is_async=True)
-"""False for a row that has changed since the transaction last handed out its ctid."""
+MAY_BE_COPY: Final = _function("may_be_copy", BOOL, _may_be_copy, is_async=True)
+"""True for a version that may have come from a move, which has then changed the row's ctid."""
 WRITE_RANK: Final = _function("write_rank", BYTEA, _write_rank, is_async=True)
 """Grows with the time of a version's write. It is the same for all rows of one commit."""
 ROW_ID: Final = _function("row_id", INT8, _row_id, volatility="volatile", is_async=True)
@@ -398,6 +438,14 @@ def forms_of(*functions: Function) -> dict[Function, Function]:
     }
 
 
+def in_form_of(model: Function, function: Function) -> Function:
+    """Return the form of a function that takes the arguments of a form of a ctid."""
+    ctid = CTIDS[model]
+    if model is ctid:
+        return function
+    return of_member(function) if model is of_member(ctid) else with_null_tenants(function)
+
+
 @cache
 def with_null_tenants(function: Function) -> Function:
     """Return the same function for a table whose clustering key may have NULLs."""
@@ -414,13 +462,16 @@ def with_null_tenants(function: Function) -> Function:
 @cache
 def of_member(function: Function) -> Function:
     """Return the same function of a table's id and a clustering key that is one tuple."""
-    code: Callable[..., Any] = _member_ctid if function is CTID else function.implementation
+    code: Callable[..., Any] = _member_address if function is ADDRESS else function.implementation
     return _function(
         function.name,
         function.return_type,
         lambda context, table_id, key: code(context, table_id, *key),
         is_async=function.is_async,
     )
+
+
+CTIDS: Final = forms_of(CTID, LOCKED_CTID, NEWEST_CTID)
 
 
 def _of_tids(

@@ -157,7 +157,7 @@ _PLAIN: Final[dict[str, Hasher]] = {
     "interval": lambda value, seed: _int8(interval_span(value), seed),
     "timetz": lambda value, seed: _int8(value[0], seed) ^ _int4(value[1], seed),
     "tid": lambda value, seed: _bytes(
-        struct.pack("<3H", value[0] >> 16, value[0] & 0xFFFF, value[1]), seed
+        struct.pack("<3H", value[0] >> 16 & 0xFFFF, value[0] & 0xFFFF, value[1]), seed
     ),
 }
 _OF_EXTENSIONS: Final[dict[str, Hasher]] = {

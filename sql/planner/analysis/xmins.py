@@ -1,9 +1,9 @@
-"""Stages that show ``xmin`` ask for those of a whole batch first: rows may be on other nodes."""
+"""Stages that need rows' versions ask for a whole batch first: rows may be on other nodes."""
 
 from __future__ import annotations
 
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.functions.columns import system_columns as calls
@@ -15,6 +15,10 @@ if TYPE_CHECKING:
     from sql.executor.scan import Stage
     from sql.functions.context import ExecutionContext
     from sql.types.base import Row
+
+_READING: Final = calls.forms_of(
+    calls.XMIN, calls.LOCKED_XMIN, calls.CTID, calls.LOCKED_CTID, calls.WRITE_RANK
+)
 
 
 def reading_xmins(stage: Stage, expressions: Sequence[Any], layout: Sequence[int]) -> Stage:
@@ -37,7 +41,7 @@ def reading_xmins(stage: Stage, expressions: Sequence[Any], layout: Sequence[int
 
 def _arguments(call: b.CallExpr, at: dict[int, int]) -> Callable[[Row], Row] | None:
     """Return what takes the table's id and the key from a row, if that has them."""
-    function = calls.forms_of(calls.XMIN, calls.LOCKED_XMIN, calls.WRITE_RANK).get(call.function)
+    function = _READING.get(call.function)
     if function is None:
         return None
     is_plain = call.function is not calls.of_member(function)

@@ -56,6 +56,7 @@ NOT_STORED = re.compile(
     | nodedb\.backup\.(scheduled|status)
     | nodedb\.derived\.(checks\.(calls|message)|columns|fill|vectors)
     | nodedb\.kv\.(leader|locks|requests|verification|replication\.(proposal|write_throttle))
+    | nodedb\.kv\.reads\.row_xmins
     | nodedb\.runtime\.(system|workers|health\.(alerts|vitals))
     | nodedb\.txn\.(global_locks|liveness|locking|participants)""",
     re.VERBOSE,

@@ -13,7 +13,7 @@ import pyarrow.compute as pc
 
 from nodedb.derived.columns.worker.packed import leading_columns, slices
 from nodedb.storage.codecs.packed_rows import COMPRESSED_CODE, decompressed
-from nodedb.storage.codecs.stamps import STAMP_HEAD, unstamped
+from nodedb.storage.codecs.stamps import STAMP_MARK, unstamped
 from sql.errors import DataCorrupted
 
 if TYPE_CHECKING:
@@ -69,7 +69,7 @@ class ArrayMaker:
     def _rows(self, payloads: list[bytes]) -> Any:
         head = _ARRAY32(_ARRAY32_TAG, len(payloads))
         data = b"".join((head, *payloads))
-        if STAMP_HEAD in data:
+        if STAMP_MARK in data:
             data = b"".join((head, *map(unstamped, payloads)))
         return self._decode(data)
 

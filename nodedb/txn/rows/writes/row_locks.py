@@ -31,7 +31,7 @@ from nodedb.kv.locks.table import (
 from nodedb.storage.codecs.long_values import (
     HasLongValues,
 )
-from nodedb.storage.codecs.stamps import xmin_of
+from nodedb.storage.codecs.stamps import xmin_and_serial
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD
 from nodedb.txn.buffer.moves import OTHER_TABLE, follow_own, lost_track, unnoted_from
 from nodedb.txn.buffer.write_buffer import COMMAND_MAX
@@ -255,11 +255,11 @@ def _note_renewed(locker: RowLocker, key: bytes) -> None:
     if locker.renewed is None:
         locker.renewed = {}
     renewed, (timestamp, payload) = locker.renewed, locker.latest.newest_version(key)
-    xmin = None if payload is None else xmin_of(timestamp, payload)
+    version = (None, None) if payload is None else xmin_and_serial(timestamp, payload)
     if not isinstance(renewed, dict):
-        renewed.put(key, (xmin,), len(key))
+        renewed.put(key, version, len(key))
         return
-    renewed[key] = (xmin,)
+    renewed[key] = version
     if len(renewed) > UNSPILLED_RENEWALS_MAX:
         locker.renewed = locker.transaction.new_map()
         locker.renewed.put_all(list(renewed), renewed.values(), sum(map(len, renewed)))

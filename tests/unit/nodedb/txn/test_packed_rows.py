@@ -77,7 +77,7 @@ def test_unpacking_gives_the_plain_row_byte_for_byte(value: Any, width: int) -> 
     assert len(plain) / GROWTH_MAX <= len(row) <= len(plain) + 4
     assert len(plain) <= plain_bytes(row) <= len(plain) + len(row)
     assert unpacked(row) == plain
-    assert unstamped(stamped(row, 9)) == row
+    assert unstamped(stamped(row, 9)) == unstamped(stamped(stamped(row, 8), 9, 7)) == row
     assert unpacked(stamped(row, 9)) == stamped(plain, 9)
 
 

@@ -46,7 +46,7 @@ from nodedb.session.statements.copy.backup.boundary import (
     settle,
 )
 from nodedb.session.statements.copy.backup.restored_rows import with_other_ids
-from nodedb.storage.codecs.stamps import STAMP_HEAD, unstamped
+from nodedb.storage.codecs.stamps import STAMP_MARK, unstamped
 from nodedb.txn.global_locks.message import CATALOG_COMMIT
 from nodedb.txn.locking.table_locks import Taken
 from nodedb.txn.rows.store import StatementStore
@@ -268,7 +268,7 @@ class _TablesOut:
             snapshot = self._session.catalog().all_databases
             rows = with_other_ids(snapshot, self._table, rows, backwards=True)
         data = join_rows(rows)
-        if self._with_rows and STAMP_HEAD in data:  # Older backups have some, and digests of them.
+        if self._with_rows and STAMP_MARK in data:  # Older backups have some, and digests of them.
             data = join_rows(map(unstamped, rows))
         self._digest.update(data)
         self._row_count += len(rows)

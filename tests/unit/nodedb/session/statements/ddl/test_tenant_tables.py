@@ -25,7 +25,7 @@ CATALOG = (
     "SELECT i::text, pg_get_indexdef(indexrelid) FROM pg_index i WHERE indrelid > 16383",
     "SELECT * FROM pg_depend WHERE objid > 16383",
     "SELECT pg_get_replica_identity_index('t')",
-    "SELECT ctid, * FROM t",
+    "SELECT * FROM t",
 )
 WORK = """
 INSERT INTO t VALUES (1, 1, 'v1')
@@ -84,7 +84,7 @@ def table_of(user, name="t"):
 @pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("keys", KEYS)
 def test_the_catalog_and_older_snapshots_notice_no_change(keys):
-    user, readers = filled(keys), []
+    user, readers, ctids = filled(keys), [], []
     questions = *CATALOG, "SELECT * FROM t WHERE id = 2", "SELECT * FROM t WHERE tenant = 2"
     before, key = [answer(user, text) for text in questions], table_of(user).clustering_key
     assert all(isinstance(each, list) for each in before), before
@@ -92,8 +92,10 @@ def test_the_catalog_and_older_snapshots_notice_no_change(keys):
     for change in (SHARD, f"BEGIN; {reset}; COMMIT", f"BEGIN; {SHARD}; COMMIT", reset):
         readers.append(user.sessions.user())
         readers[-1].run("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1; SAVEPOINT s")
+        ctids.append(user.run("SELECT ctid FROM t"))
         user.run(change)
         assert table_of(user).distribute_by == ((1,) if SHARD in change else ())
+        assert [each.run("SELECT ctid FROM t") for each in readers] == ctids
         for each in (user, *readers):
             assert [answer(each, text) for text in questions] == before
         for each in readers:
