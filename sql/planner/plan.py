@@ -38,7 +38,6 @@ from sql.planner.analysis.collated import column_of, plain_column
 from sql.planner.analysis.draining import mark_drained
 from sql.planner.analysis.effects import CallRules
 from sql.planner.analysis.hashable_in import hashable
-from sql.planner.analysis.xmins import reading_xmins
 from sql.planner.compiler.ahead import subqueries_ahead
 from sql.planner.compiler.codegen import (
     batch_function,
@@ -306,8 +305,6 @@ class Planner:
             call = compiled.call
             if compiled.is_async:
                 expressions = stage.expressions or ()
-                call = reading_xmins(call, (*stage.conditions, *expressions), stage.layout)
-                compiled = replace(compiled, call=call)
                 call = self.ahead(compiled, stage.layout, expressions, stage.conditions).call
             stage.node.set_stage(call, is_async=compiled.is_async, filters=bool(stage.conditions))
             stage.node.sub_plans += compiled.sub_plans

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Any
 from sql.binder import bound as b
 from sql.binder.analysis.barriers import is_leakproof
 from sql.catalog.base import FIRST_USER_ID
-from sql.functions.columns.shown_ctids import SHOWN
 from sql.functions.programs import routine_implementation
 from sql.planner.analysis.draws import (
     WITHOUT_EFFECTS,
@@ -158,13 +157,13 @@ class CallRules:
     def goes_row_by_row(self, expressions: Any) -> bool:
         """Tell whether expressions must not be computed for a row before it is asked for.
 
-        Below a limit that holds for all routines, for built-in functions with effects, for
-        sub-queries that lock rows, and for a ``ctid`` that is handed out.
+        Below a limit that holds for all routines, for built-in functions with effects, and for
+        sub-queries that lock rows.
         """
         if self._in_turn and _calls(tuple(expressions), self._in_turn):
             return True
         is_limited = self.open_limits > 0
-        if is_limited and (_locks_rows(tuple(expressions)) or shows_ctid(tuple(expressions))):
+        if is_limited and _locks_rows(tuple(expressions)):
             return True
         if not (self._runs_routines or (is_limited and self._is_volatile)):
             return False
@@ -216,11 +215,6 @@ class CallRules:
             return False
         repeated = tuple(map(_repeated_part, walk(self._plan)))
         return any(node is call for node in walk(repeated))
-
-
-def shows_ctid(node: Any) -> bool:
-    """Tell whether anything below notes a ``ctid`` as handed out (ADR 0186)."""
-    return any(function is SHOWN for function in called_functions(node))
 
 
 def _locks_rows(expressions: tuple[Any, ...]) -> bool:

@@ -26,6 +26,7 @@ from sql.planner.analysis.draws import drawn_sequences, may_interfere
 from sql.planner.compiler import runtime
 from sql.planner.compiler.parameter_lists import ParameterList, parameter_list
 from sql.planner.compiler.parts import AllTrue, Outlined, TupleOf, regrouped
+from sql.planner.compiler.version_reads import read_versions_first
 from sql.planner.compiler.writer import (
     FALSE,
     NULL,
@@ -751,6 +752,7 @@ def batch_function(
             writer.line(f"{attach}(error, {mark}, out)")
             writer.line("raise")
     writer.line("return out")
+    read_versions_first(writer, (*conditions, *(expressions or ())), layout)
     return seal(writer, "process(rows, context)")
 
 

@@ -19,6 +19,7 @@ from sql.errors import SqlError
 from sql.executor.node import BATCH_ROWS
 from sql.executor.row_errors import can_wait
 from sql.planner.compiler.codegen import Writer, positions
+from sql.planner.compiler.version_reads import read_versions_first
 from sql.planner.compiler.writer import Compiled, SubPlanner, Value, seal
 from sql.types.base import SqlType
 from sql.types.compare import hash_key, sort_key
@@ -91,6 +92,7 @@ def build_function(
         writer.line("m = get(k)")
         writer.line("if m is None: table[k] = [r]")
         writer.line("else: m.append(r)")
+    read_versions_first(writer, (key.right for key in keys), layout)
     return seal(writer, "build(rows, context, table)")
 
 
@@ -166,6 +168,10 @@ def probe_function(shape: JoinShape, plan_subquery: SubPlanner | None) -> Compil
         writer.line(f"if out and {writer.constant(can_wait)}(error): yield out")
         writer.line("raise")
     writer.line("if out: yield out")
+    residual = () if shape.residual is None else (shape.residual,)
+    read_versions_first(writer, (*(key.left for key in shape.keys), *residual), shape.left)
+    if shape.paired:
+        read_versions_first(writer, residual, shape.right, "[r for m in table for r in m]")
     return seal(writer, "probe(rows, context, table, matched)")
 
 
@@ -427,6 +433,7 @@ def accumulate_function(
             writer.line(f"if s is None: s = groups[k] = [{', '.join(items)}] + create()")
         for number in steps:
             write_step(writer, calls[number], count + number, is_exact=is_exact)
+    read_versions_first(writer, (*filter(None, groups), *calls), layout)
     return seal(writer, "accumulate(rows, context, groups, create)")
 
 
@@ -466,4 +473,5 @@ def key_rows_function(
         )
         writer.line(f"out.append(({', '.join(codes)},))" if codes else "out.append(())")
     writer.line("return out")
+    read_versions_first(writer, expressions, layout)
     return seal(writer, "keys(rows, context)")

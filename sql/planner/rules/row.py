@@ -23,7 +23,7 @@ from sql.executor.sort import LimitNode
 from sql.planner.analysis.collated import plain_column
 from sql.planner.analysis.column_use import note_members
 from sql.planner.analysis.draws import drawn_sequences
-from sql.planner.analysis.effects import one_row_at_a_time, shows_ctid
+from sql.planner.analysis.effects import one_row_at_a_time
 from sql.planner.analysis.whole_groups import keeps_groups_whole
 from sql.planner.compiler.loops import key_rows_function
 from sql.planner.estimates import estimate as est
@@ -275,7 +275,6 @@ def _is_noticed_or_costly(node: Any) -> bool:
     return (
         contents.has_effects
         or (contents.has_subquery and has_correlated_subquery(node))
-        or shows_ctid(node)
         or any(f.name in _COSTLY or f.cost > _COST_MAX for f in contents.functions.values())
     )
 

@@ -1,4 +1,4 @@
-"""Stages that need rows' versions ask for a whole batch first: rows may be on other nodes."""
+"""A loop that needs rows' versions asks for its whole batch first: rows may be on other nodes."""
 
 from __future__ import annotations
 
@@ -12,8 +12,8 @@ from sql.planner.walk import walk
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
 
-    from sql.executor.scan import Stage
     from sql.functions.context import ExecutionContext
+    from sql.planner.compiler.writer import SourceWriter
     from sql.types.base import Row
 
 _READING: Final = calls.forms_of(
@@ -21,22 +21,24 @@ _READING: Final = calls.forms_of(
 )
 
 
-def reading_xmins(stage: Stage, expressions: Sequence[Any], layout: Sequence[int]) -> Stage:
-    """Return a stage that is awaited, with that step before it if its expressions need it."""
+def read_versions_first(
+    writer: SourceWriter, expressions: Any, layout: Sequence[int], rows: str = "rows"
+) -> None:
+    """Begin a function with that step for the list that ``rows`` computes, if it is needed."""
+    if not writer.is_async:
+        return
     at = {column: place for place, column in enumerate(layout)}
-    getters = [
-        getter
+    getters = {
+        tuple(getattr(each, "id", 0) for each in node.args): getter
         for node in walk(tuple(expressions))
         if type(node) is b.CallExpr and (getter := _arguments(node, at)) is not None
-    ]
-    if not getters:
-        return stage
+    }.values()
 
-    async def process(rows: list[Row], context: ExecutionContext) -> Any:
-        await calls.read_xmins(context, (getter(row) for getter in getters for row in rows))
-        return await stage(rows, context)
+    async def read(batch: list[Row], context: ExecutionContext) -> None:
+        await calls.read_xmins(context, (getter(row) for getter in getters for row in batch))
 
-    return process
+    if getters:
+        writer.starts.append(f"    await {writer.constant(read)}({rows}, context)")
 
 
 def _arguments(call: b.CallExpr, at: dict[int, int]) -> Callable[[Row], Row] | None:
