@@ -9,16 +9,18 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from sql.catalog.catalog import VirtualTable
 from sql.catalog.derived import derived
-from sql.catalog.descriptor import Database, Role, Schema, Table, View
+from sql.catalog.descriptor import Database, Role, Schema, Sequence, Table, View
 from sql.catalog.descriptors.routines import Routine
 from sql.catalog.newer_roles import PG_READ_PAST
 from sql.catalog.row_security import is_restricted
 from sql.errors import InsufficientPrivilege
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection
 
+    from sql.access.session_catalog import SessionCatalog
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import AnyDescriptor
     from sql.catalog.snapshot import CatalogSnapshot
@@ -41,28 +43,40 @@ def past_denied(what: str = "") -> InsufficientPrivilege:
 
 
 def guarded_table(
-    catalog: Catalog, relation_ids: Iterable[int], *, is_for_other: bool = False
+    catalog: SessionCatalog, relation_ids: Collection[int], *, is_for_other: bool = False
 ) -> Table | None:
-    """Return a table among a statement's relations of which the user sees only a part.
+    """Return a table of a statement whose older rows could give the user more than it has now.
 
-    ``is_for_other`` says that the statement runs with another role's privileges.
+    ``is_for_other`` says that the statement runs with another role's privileges. A routine may then
+    do anything on the strength of any row, so each table counts.
     """
     relations = [catalog.snapshot.get(number) for number in relation_ids]
-    is_for_other |= any(isinstance(each, View) and each.reads_as for each in relations)
-    for table in relations:
-        if isinstance(table, Table) and (
-            is_restricted(catalog, table)
-            or (is_for_other and not catalog.has_privilege(table, "r"))
-        ):
+    tables = [each for each in relations if isinstance(each, Table)]
+    for table in tables:
+        if is_for_other or is_restricted(catalog, table):
             return table
+    if tables and any(isinstance(each, View) and each.reads_as for each in relations):
+        hidden = {number for number in relation_ids if not _is_open(catalog, number)}
+        if hidden:
+            return next((each for each in tables if each.id in hidden), tables[0])
     return None
 
 
-def has_guarded_tables(catalog: Catalog) -> bool:
+def _is_open(catalog: SessionCatalog, relation_id: int) -> bool:
+    """Tell whether the user needs no view to read a relation. A view has no rows of its own."""
+    relation = catalog.snapshot.get(relation_id) or catalog.virtual_tables.by_oid.get(relation_id)
+    if not isinstance(relation, (Table, Sequence, VirtualTable)):
+        return True
+    is_granted = "r" in catalog.privileges_of(catalog.user_id, relation)
+    return is_granted and catalog.may_use_schema(relation.schema_id)
+
+
+def has_guarded_tables(catalog: SessionCatalog) -> bool:
     """Tell whether ``guarded_table`` could find one for some statement in the user's database."""
 
     def find(snapshot: CatalogSnapshot) -> bool:
-        relation_ids = [each.id for kind in (Table, View) for each in snapshot.all(kind)]
+        relation_ids = {each.id for kind in (Table, View) for each in snapshot.all(kind)}
+        relation_ids.update(number for view in snapshot.all(View) for number, _ in view.depends_on)
         has_definer = any(each.security_definer for each in snapshot.all(Routine))
         return guarded_table(catalog, relation_ids, is_for_other=has_definer) is not None
 
@@ -86,6 +100,7 @@ def _rights(descriptor: AnyDescriptor) -> object:
         case Table():
             return (
                 descriptor.owner,
+                descriptor.schema_id,
                 descriptor.acl,
                 [column.acl for column in descriptor.columns if column.acl],
                 descriptor.has_row_security,

@@ -263,6 +263,37 @@ def test_the_past_is_not_mixed_with_the_writes_of_its_transaction(connection, ma
     assert rows(connection, "SELECT * FROM aged ORDER BY 1") == before
 
 
+@pytest.mark.parametrize(
+    ("texts", "sqlstate"),
+    [
+        (["DELETE FROM aged; BEGIN AS OF SYSTEM TIME {}"], "25001"),
+        (["BEGIN", "TABLE aged", "BEGIN AS OF SYSTEM TIME {}"], "25001"),
+        (["BEGIN AS OF SYSTEM TIME '-1ms'", "BEGIN AS OF SYSTEM TIME {}"], "25001"),
+        (
+            ["SET nodedb.as_of_system_time = {}", "SELECT 1; BEGIN AS OF SYSTEM TIME '-1ms'"],
+            "25001",
+        ),
+        (["DO $$ BEGIN COMMIT; SET TRANSACTION AS OF SYSTEM TIME {}; END $$"], "0A000"),
+        (["BEGIN AS OF SYSTEM TIME {}", "COMMIT AND CHAIN"], "0A000"),
+        (["SET nodedb.as_of_system_time = {}", "BEGIN", "ROLLBACK AND CHAIN"], "0A000"),
+    ],
+)
+def test_a_block_never_reads_another_time_than_it_names(connection, marks, texts, sqlstate):
+    *first, last = (text.format(f"'{marks['first']}'") for text in texts)
+    for text in first:
+        connection.execute(text)
+    with pytest.raises(errors.Error) as raised:
+        connection.execute(last)
+    assert raised.value.sqlstate == sqlstate
+    connection.rollback()
+
+
+def test_the_time_counts_after_the_begin_of_a_driver(connection, marks):
+    with connection.transaction():
+        connection.execute(f"BEGIN AS OF SYSTEM TIME '{marks['first']}'")
+        assert rows(connection, "SELECT v FROM aged ORDER BY id") == [(10,), (20,)]
+
+
 def test_explain_follows_the_time_of_a_prepared_query(connection, marks):
     connection.execute(f"PREPARE x AS SELECT * FROM aged AS OF SYSTEM TIME '{marks['first']}'")
     assert "rows=2 " in rows(connection, "EXPLAIN (ANALYZE, COSTS off) EXECUTE x")[0][0]

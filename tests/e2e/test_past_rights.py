@@ -68,7 +68,7 @@ def test_the_right_is_inherited_and_revoked(node, then):
         ann.execute(text, prepare=True)
 
 
-@pytest.mark.parametrize("text", [*LEAKS[:3], "SELECT lo_get(4711)"])
+@pytest.mark.parametrize("text", [*LEAKS, "SELECT lo_get(4711)"])
 def test_a_role_that_is_taken_later_needs_it_itself(node, then, text):
     admin = node.connect()
     admin.execute(f"BEGIN AS OF SYSTEM TIME '{then}'; SET LOCAL ROLE ann")
@@ -92,3 +92,20 @@ def test_a_block_cannot_move_to_another_time(node, then):
     admin.execute("BEGIN AS OF SYSTEM TIME '-1ms'")
     with pytest.raises(errors.ActiveSqlTransaction):
         admin.execute(f"SET TRANSACTION AS OF SYSTEM TIME '{then}'")
+
+
+@pytest.mark.usefixtures("then")
+def test_without_a_later_grant_such_a_role_is_refused_only_what_is_guarded(node):
+    admin = node.connect()
+    [(moment,)] = admin.execute("SELECT clock_timestamp()::text FROM pg_sleep(0.01)")
+    past = "SELECT now() > %s::timestamptz + '2 ms'"
+    wait_for(lambda: admin.execute(past, [moment]).fetchone()[0], 5, "the next millisecond")
+    for text in LEAKS:
+        admin.execute(f"BEGIN AS OF SYSTEM TIME '{moment}'; SET LOCAL ROLE ann")
+        assert admin.execute("TABLE plain").fetchall() == [(1,)]
+        if "card" in text:
+            assert admin.execute(text).fetchall() == []
+        else:
+            with pytest.raises(errors.InsufficientPrivilege, match="read the past of"):
+                admin.execute(text)
+        admin.rollback()

@@ -13,7 +13,12 @@ CREATE FUNCTION opened(who text) RETURNS SETOF text SECURITY DEFINER STABLE LANG
     BEGIN RETURN QUERY SELECT body FROM vault, member WHERE id = 1 AND name = who; END $$;
 CREATE TABLE card (id int PRIMARY KEY, number text); INSERT INTO card VALUES (1, 'secret');
 SELECT lo_from_bytea(4711, 'secret'); GRANT SELECT ON LARGE OBJECT 4711 TO ann;
-GRANT SELECT ON plain, member, doc, shown TO ann
+CREATE SCHEMA closed; CREATE TABLE closed.note AS SELECT 'secret' AS body;
+CREATE VIEW noted AS SELECT * FROM closed.note WHERE current_user IN (SELECT name FROM member);
+CREATE VIEW secrets AS SELECT rolpassword FROM pg_authid, member WHERE name = current_user;
+CREATE FUNCTION signed(who text) RETURNS SETOF text SECURITY DEFINER STABLE LANGUAGE plpgsql AS $$
+    BEGIN RETURN QUERY SELECT 'secret' FROM member WHERE name = who; END $$;
+GRANT SELECT ON plain, member, doc, shown, closed.note, noted, secrets TO ann
 """
 REVOKE = "DELETE FROM member; UPDATE card SET number = 'xxxx'; GRANT SELECT ON card TO ann"
 LEAKS = (
@@ -21,5 +26,8 @@ LEAKS = (
     "SELECT body FROM shown",
     "SELECT opened('ann')",
     "SELECT number FROM card WHERE id = 1 AND number = 'secret'",
+    "TABLE noted",
+    "TABLE secrets",
+    "SELECT signed('ann')",
 )
 """Queries that give ann no row after ``REVOKE``, but would on older rows."""

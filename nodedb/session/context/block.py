@@ -107,6 +107,7 @@ class TransactionBlock:
         "author",
         "catalog_index",
         "charges",
+        "chosen_time",
         "completes",
         "deferred",
         "first_catalog",
@@ -121,6 +122,7 @@ class TransactionBlock:
         "overlay",
         "point_store",
         "read_timestamp",
+        "reads_before_grant",
         "record_request",
         "shared_snapshot",
         "started_at",
@@ -200,8 +202,12 @@ class TransactionBlock:
         """The caller's snapshot, while a stable function's statement is planned for it."""
         self.timed_query: object = None
         """The SELECT whose own AS OF SYSTEM TIME has placed the transaction."""
+        self.chosen_time = ""
+        """The AS OF SYSTEM TIME of the transaction, as a statement or its session has given it."""
         self.read_timestamp = 0
         """Where the transaction reads in the past, at this timestamp; 0: it does not."""
+        self.reads_before_grant = False
+        """When that timestamp was chosen, some role may have gained a privilege since it."""
         self.gateway_timestamp = 0
         """Its name and snapshot if it may write though another node coordinates; 0: it may not."""
         self.catalog_index = 0
@@ -283,6 +289,7 @@ class TransactionBlock:
         The caller knows that this replica has it, and lets the transaction write nothing.
         """
         self.read_timestamp = timestamp
+        self.reads_before_grant = timestamp < self._metadata.rights_since
         if self.transaction is not None:
             self.transaction.snapshot = timestamp
             self.follow_isolation()
@@ -768,6 +775,7 @@ class TransactionBlock:
         self.started_at = 0
         self.read_timestamp = self.gateway_timestamp = 0
         self.overlay = self.timed_query = None
+        self.chosen_time = ""
         if self.deferred.log is not None:
             self.deferred.clear()
         if self._savepoints:

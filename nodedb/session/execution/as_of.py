@@ -54,11 +54,19 @@ def text_of(session: SessionContext, statement: Statement | None) -> str:
     if isinstance(statement, u.Explain):
         return text_of(session, statement.statement)
     if isinstance(statement, u.SetTransaction):
-        return "" if statement.session else statement.modes.as_of
+        return _own_text(statement)
     if isinstance(statement, u.Begin):
         return statement.modes.as_of or session.settings.as_of
     text: str = getattr(statement, "as_of", "")
     return text or (session.settings.as_of if session.block.state != "open" else "")
+
+
+def _own_text(statement: Statement | None) -> str:
+    """Return the time that a statement itself names for its transaction."""
+    if isinstance(statement, u.SetTransaction) and statement.session:
+        return ""
+    is_control = isinstance(statement, (u.Begin, u.SetTransaction))
+    return getattr(getattr(statement, "modes", None) if is_control else statement, "as_of", "")
 
 
 def wanted(session: SessionContext, statement: Statement | None) -> AsOf | BoundedStaleness | None:
@@ -68,11 +76,20 @@ def wanted(session: SessionContext, statement: Statement | None) -> AsOf | Bound
 
 
 def refuse_nested(statement: Statement | None) -> None:
-    """Raise 0A000 for a query with a time that runs inside another statement."""
-    if getattr(statement, "as_of", ""):
+    """Raise 0A000 for a statement with a time that runs inside another statement."""
+    if _own_text(statement):
         raise FeatureNotSupported(
             "AS OF SYSTEM TIME must be provided on a top-level statement",
             hint="Use BEGIN AS OF SYSTEM TIME, or COPY (SELECT ... AS OF SYSTEM TIME ...) TO.",
+        )
+
+
+def refuse_chain(session: SessionContext) -> None:
+    """Raise 0A000 for AND CHAIN where the next block would have to read at a time."""
+    if {session.block.chosen_time, session.settings.as_of} - {"", FOLLOWER_READ}:
+        raise FeatureNotSupported(
+            "AND CHAIN cannot be used with AS OF SYSTEM TIME",
+            hint="End the block, and begin the next one with its time.",
         )
 
 
@@ -125,14 +142,19 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
             "AS OF SYSTEM TIME is for a whole transaction block",
             hint="Give it with BEGIN or SET TRANSACTION.",
         )
-    if is_query and block.has_written:
+    if not is_query and block.state == "open" and (block.has_snapshot or block.is_touched):
+        raise ActiveSqlTransaction(
+            "SET TRANSACTION AS OF SYSTEM TIME must be called before any query"
+        )
+    if block.has_written:
         raise ActiveSqlTransaction(
             "a query cannot read the past after its transaction has written",
             hint="Send it by itself.",
         )
-    if isinstance(statement, u.SetTransaction) and (block.has_snapshot or block.is_touched):
+    if block.chosen_time and _own_text(statement) not in ("", block.chosen_time):
         raise ActiveSqlTransaction(
-            "SET TRANSACTION AS OF SYSTEM TIME must be called before any query"
+            f"the transaction already reads as of {block.chosen_time}",
+            hint="Name the other time in a transaction of its own.",
         )
     if isinstance(as_of, BoundedStaleness) and not is_query:
         raise FeatureNotSupported("with_max_staleness can only be used with a single SELECT")
@@ -141,6 +163,7 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
     if isinstance(as_of, AsOf) and not session.is_stale_read and past_rights.has_right(session):
         await serving.wait_until_served(session)
         block.read_at(await _settle(session, as_of.timestamp))
+    block.chosen_time = block.chosen_time or text_of(session, statement)
     if is_query:
         block.ensure_transaction(session.query_start)
         forbid_writes(session)

@@ -43,6 +43,7 @@ def check_relations(session: SessionContext, relations: Collection[int]) -> None
     catalog = _client_catalog(session)
     if past_reads.may_read_past(catalog):
         return
-    is_for_other = catalog.user_id != session.user_id
+    # The role may have been taken, or have lost the right, since the transaction was placed.
+    is_for_other = catalog.user_id != session.user_id or session.block.reads_before_grant
     if table := past_reads.guarded_table(catalog, relations, is_for_other=is_for_other):
         raise past_reads.past_denied(f'table "{table.name}"')

@@ -44,7 +44,9 @@ def begin(session: SessionContext, statement: u.Begin) -> Result:
 
 async def begin_as_of(session: SessionContext, statement: u.Begin) -> Result:
     """BEGIN AS OF SYSTEM TIME, or as its session says: the block cannot write."""
-    if session.block.state in ("open", "failed"):
+    state = session.block.state
+    # As in PostgreSQL, a second BEGIN still sets its modes. A driver may have sent the first.
+    if state == "failed" or (state == "open" and not statement.modes.as_of):
         return begin(session, statement)
     await as_of.enter(session, statement)
     result = begin(session, statement)
@@ -78,6 +80,8 @@ async def commit(session: SessionContext, statement: u.CommitStatement) -> Resul
         if block.state == "implicit":
             await commit_transaction(session)
         return Result("COMMIT")
+    if statement.chain:
+        as_of.refuse_chain(session)
     block.times.end_block(session.query_start - block.started_at)
     failed = block.state == "failed"
     characteristics = session.settings.characteristics()
@@ -99,6 +103,8 @@ async def rollback(session: SessionContext, statement: u.Rollback) -> Result:
         session.notice("WARNING", "25P01", "there is no transaction in progress")
         await roll_back(session)
         return Result("ROLLBACK")
+    if statement.chain:
+        as_of.refuse_chain(session)
     session.block.times.end_block(session.query_start - session.block.started_at)
     characteristics = session.settings.characteristics()
     await roll_back(session)
