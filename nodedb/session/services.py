@@ -405,6 +405,10 @@ class Services:
         """Return the definitions that system tables list, unless they are the newest."""
         return snapshots.listed_catalog(self._session)
 
+    def dump_choice(self) -> set[int]:
+        """Return the ids that a dump in this transaction has chosen by name, for changing."""
+        return self._session.block.attached.ensure(snapshots.DumpChoice).table_ids
+
     def nearest_search(self, source: VectorSource, context: ExecutionContext) -> GraphSearch | None:
         """Return the way to a graph of vectors; None where none can serve."""
         session = self._session

@@ -270,6 +270,9 @@ class SessionServices(Protocol):
     def listed_catalog(self) -> CatalogSnapshot | None:
         """Return the definitions that system tables list, unless they are the newest."""
 
+    def dump_choice(self) -> set[int]:
+        """Return the ids that a dump in this transaction has chosen by name, for changing."""
+
     def nearest_search(self, source: Any, context: ExecutionContext) -> Any:
         """Return the executor's ``NearestSearch``; None where no graph can serve."""
 

@@ -139,6 +139,7 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("command", TEXT),
         ("id", INT8),
         ("job_name", TEXT),
+        ("is_job", BOOL),
     ),
     "schedule_history": (
         ("name", TEXT),

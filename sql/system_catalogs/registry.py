@@ -29,6 +29,7 @@ from sql.functions.context import ExecutionContext
 from sql.system_catalogs.by_relation import KEPT, RowsByRelation
 from sql.system_catalogs.by_value import IndexedRows, MadeRows, RowMakers, RowSearch, singles_max
 from sql.system_catalogs.catalog_view import CatalogView, catalog_view
+from sql.system_catalogs.dumped_schedules import WATCHED, watch_dump
 from sql.system_catalogs.locating import BY_NAME, BY_OID, COUNTED_KEYS, SPARSE, counted_subjects
 from sql.system_catalogs.older_dumps import GUARDED, refuse_older_dump
 from sql.system_catalogs.system_columns import SystemTable, all_columns, later_tables, system_tables
@@ -383,6 +384,8 @@ class _Source:
         view = catalog_view(older or catalog.all_databases, catalog.database_id, self._postgres)
         if self._name in GUARDED:
             refuse_older_dump(self._name, context, view)
+        if self._name in WATCHED:
+            watch_dump(self._name, context)
         return view
 
 

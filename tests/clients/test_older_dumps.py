@@ -82,8 +82,8 @@ def test_what_a_dump_would_change_stops_it(programs: Path, dsn: str, what: str) 
 
 @pytest.mark.parametrize("more", ["", "SELECT lo_create(0)"])
 def test_a_dump_has_all_schedules_or_fails(programs, dsn, more):
-    def refusal(dsn):
-        command = [programs / "pg_dump", "-d", dsn]
+    def refusal(dsn, *options):
+        command = [programs / "pg_dump", "-d", dsn, *options]
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         assert done.returncode == 1
         return done.stderr
@@ -94,7 +94,17 @@ def test_a_dump_has_all_schedules_or_fails(programs, dsn, more):
     options = "time_zone = 'Asia/Tokyo', history = 7"
     execute(programs, dsn, f"CREATE SCHEDULE nap CRON '@yearly' WITH ({options}) AS SELECT")
     assert "CREATE EXTENSION pg_cron" in refusal(dsn)
-    assert "CREATE TABLE" in output_of(programs / "pg_dump", dsn, "--table=t")
+    execute(
+        programs,
+        dsn,
+        """CREATE SCHEMA s; CREATE TABLE s."p.q" (a int) PARTITION BY LIST (a);
+        CREATE TABLE s.part PARTITION OF s."p.q" DEFAULT; GRANT USAGE ON SCHEMA s TO cadet;
+        GRANT ALL ON ALL TABLES IN SCHEMA s TO cadet""",
+    )
+    for option in ("--no-acl", "--data-only", "-Tt", "-Ns", "--exclude-table-data=s.*"):
+        assert "CREATE EXTENSION pg_cron" in refusal(dsn, "--no-blobs", option), option
+    for option in ("--table=t", "-ns", "-ts.part", '-ts."p.q"', "--schema-only"):
+        assert "CREATE TABLE" in output_of(programs / "pg_dump", dsn, option)
     execute(
         programs,
         dsn,
@@ -108,6 +118,7 @@ def test_a_dump_has_all_schedules_or_fails(programs, dsn, more):
     )
     execute(programs, dsn, "CREATE SCHEDULE twin CRON '@daily' WITH (job_name = tidy) AS SELECT 3")
     assert "other roles" in refusal(make_conninfo(dsn, user="cadet"))
+    assert "other roles" in refusal(make_conninfo(dsn, user="cadet"), "--no-blobs")
     copy = make_conninfo(dsn, dbname="copy")
     execute(programs, copy, output_of(programs / "pg_dump", dsn))
     listing = """SELECT job_name, cron, command, owner, enabled, time_zone, history, missed_policy,
@@ -115,6 +126,30 @@ def test_a_dump_has_all_schedules_or_fails(programs, dsn, more):
     before, after = (output_of(programs / "psql", each, "-XAtc", listing) for each in (dsn, copy))
     execute(programs, dsn, "DROP DATABASE copy")
     assert (after, len(after.splitlines())) == (before, 4)
+
+
+@pytest.mark.parametrize("way", ["--disable-triggers", "replica", "--clean"])
+def test_schedules_come_back_as_they_were(programs, dsn, way, tmp_path):
+    script = """CREATE EXTENSION pg_cron; REVOKE SELECT ON cron.job FROM PUBLIC;
+        CREATE SCHEDULE own CRON '@yearly' WITH (missed = skip, timeout = 0) AS SELECT 1;
+        CREATE SCHEDULE "Odd name" CRON '@yearly' WITH (job_name = own) AS SELECT 2;
+        SELECT cron.schedule('tidy', '@yearly', 'SELECT 3'), cron.schedule('b', '@yearly', 'END');
+        ALTER SCHEDULE b RENAME TO c; ALTER SCHEDULE c DISABLE"""
+    listing = """SELECT name, job_name, is_job, command, enabled, missed_policy, timeout,
+        has_table_privilege('public', 'cron.job', 'SELECT') FROM nodedb_internal.schedules ORDER BY 1"""
+    execute(programs, dsn, script)
+    before, archive = output_of(programs / "psql", dsn, "-XAtc", listing), tmp_path / "dump"
+    output_of(programs / "pg_dump", dsn, "-Fc", "-f", archive)
+    if way == "--clean":
+        output_of(programs / "pg_restore", dsn, way, archive)
+    else:
+        execute(programs, dsn, "DROP EXTENSION pg_cron; DROP SCHEDULE own")
+        output_of(programs / "pg_restore", dsn, "--schema-only", archive)
+        replica = make_conninfo(dsn, options="-c session_replication_role=replica")
+        arguments = (replica, "--data-only") if way == "replica" else (dsn, "--data-only", way)
+        output_of(programs / "pg_restore", *arguments, archive)
+    assert output_of(programs / "psql", dsn, "-XAtc", listing) == before
+    assert len(before.splitlines()) == 4
 
 
 def test_other_tables_can_still_be_dumped(programs: Path, dsn: str) -> None:

@@ -53,6 +53,7 @@ from sql.catalog.descriptor import (
     is_materialized,
 )
 from sql.catalog.inheritance.partitioned_indexes import all_indexes
+from sql.catalog.lookup.job_view import is_listed_as_table
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
 from sql.ddl.alter_table import columns as alter_columns
@@ -497,6 +498,13 @@ async def _alter_other(env: DdlEnvironment, statement: AlterTable, tag: str) -> 
         elif isinstance(found, IndexPlace) and _action_name(action) == "SET TABLESPACE":
             assert isinstance(action, TableSetting)
             table_settings.require_tablespace(action.name)
+        elif (
+            isinstance(action, SetFiring)
+            and action.group
+            and isinstance(found, View)
+            and is_listed_as_table(env.overlay.snapshot, found)
+        ):
+            require_owner(env, found)  # Its triggers store its rows, so a restore needs them.
         elif isinstance(action, OwnerTo):
             env.notice(
                 "WARNING",

@@ -19,6 +19,7 @@ from sql.access import acl
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.routines import CreateRoutine
 from sql.catalog.base import SUPERUSER_ID, InSchema
+from sql.catalog.descriptor import View
 from sql.catalog.descriptors.routines import Routine, UserCast
 from sql.catalog.descriptors.user_types import BaseType
 from sql.catalog.packaging.extensions import EXTENSIONS
@@ -89,6 +90,10 @@ async def install_bundled(
     elif name == "pg_cron":
         schema = "" if _has_cron_schema(env) else "CREATE SCHEMA cron;"
         await run_script(env, schema + pg_cron.SCRIPT, execute)
+        # The views stand for tables, which take rows under any session_replication_role.
+        for view in [each for each in _changed(env, mark) if isinstance(each, View)]:
+            triggers = tuple(replace(each, firing="A") for each in view.triggers)
+            env.overlay.put(replace(view, triggers=triggers))
     return tuple(each.id for each in _changed(env, mark) if mark.snapshot.get(each.id) is None)
 
 

@@ -135,24 +135,34 @@ RETURNS trigger LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
 DECLARE
     given jsonb := CASE WHEN NEW.nodename LIKE '{%' THEN NEW.nodename::jsonb ELSE '{}' END;
     is_own boolean := NEW.nodename = 'LOCALHOST' OR given->'is_own' = 'true';
-    known text;
+    target text := coalesce(
+        CASE WHEN is_own IS NOT TRUE THEN NEW.database END, current_database()::text);
+    known text := given->>'name';
+    mine text := coalesce(NEW.username, current_user::text);
     is_second boolean := EXISTS (SELECT FROM nodedb_internal.schedules s
-        WHERE s.job_name = NEW.jobname AND s.owner = coalesce(NEW.username, current_user::text));
+        WHERE s.job_name = NEW.jobname AND s.owner = mine);
 BEGIN
-    -- Under its name, a second job would replace the first.
-    NEW.jobid := cron.schedule_in_database(
-        CASE WHEN is_second THEN '' ELSE coalesce(NEW.jobname, '') END, NEW.schedule, NEW.command,
-        coalesce(CASE WHEN is_own IS NOT TRUE THEN NEW.database END, current_database()::text),
-        NEW.username, NEW.active);
-    known := (SELECT s.name FROM nodedb_internal.schedules s WHERE s.id = NEW.jobid);
-    IF is_second THEN
-        EXECUTE format('ALTER SCHEDULE %I SET (job_name = %L)', known, NEW.jobname);
-    END IF;
-    IF given <> '{}' THEN
+    IF known IS NULL THEN
+        -- Under its name, a second job would replace the first.
+        NEW.jobid := cron.schedule_in_database(
+            CASE WHEN is_second THEN '' ELSE coalesce(NEW.jobname, '') END,
+            NEW.schedule, NEW.command, target, NEW.username, NEW.active);
+        known := (SELECT s.name FROM nodedb_internal.schedules s WHERE s.id = NEW.jobid);
+    ELSE
+        -- pg_restore --clean drops the extension, which leaves the schedules that are no jobs.
+        IF EXISTS (SELECT FROM nodedb_internal.schedules s WHERE s.name = known
+                AND (s.owner, s.cron, s.command) = (mine, NEW.schedule, NEW.command)) THEN
+            EXECUTE format('DROP SCHEDULE %I', known);
+        END IF;
         EXECUTE format(
-            'ALTER SCHEDULE %I SET (time_zone = %L, missed = %L, overlap = %L, timeout = %L,'
-            ' history = %L)', known, given->>'time_zone', given->>'missed', given->>'overlap',
-            given->>'timeout', given->>'history');
+            'CREATE SCHEDULE %I CRON %L WITH (time_zone = %L, missed = %L, overlap = %L,'
+            ' timeout = %L, history = %L) AS %L', known, NEW.schedule, given->>'time_zone',
+            given->>'missed', given->>'overlap', given->>'timeout', given->>'history', NEW.command);
+        NEW.jobid := (SELECT s.id FROM nodedb_internal.schedules s WHERE s.name = known);
+        PERFORM cron.alter_job(NEW.jobid, NULL, NULL, target, NEW.username, NEW.active);
+    END IF;
+    IF coalesce(given->'is_job' = 'true', is_second) THEN
+        EXECUTE format('ALTER SCHEDULE %I SET (job_name = %L)', known, coalesce(NEW.jobname, ''));
     END IF;
     RETURN NEW;
 END $$;

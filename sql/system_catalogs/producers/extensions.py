@@ -18,7 +18,7 @@ from sql.catalog.listed.system_oids import (
 )
 from sql.catalog.packaging.extensions import Extension
 from sql.functions.information.extensions import available_extensions, available_versions
-from sql.system_catalogs.dumped_schedules import dumped_tables, require_dumped_schedules
+from sql.system_catalogs.dumped_schedules import dumped_tables, initial_privileges, watch_dump
 from sql.system_catalogs.producers.relations import attribute_numbers
 from sql.system_catalogs.producers.static import static_rows
 from sql.system_catalogs.registry import Record, live_table, system_table
@@ -78,7 +78,7 @@ def pg_extension(view: CatalogView) -> Iterator[Record]:
 def _members_privileges(view: CatalogView) -> Iterator[Record]:
     """Yield the rows of pg_init_privs for what extensions' scripts have granted."""
     roles = {0, *(role.id for role in view.roles)}
-    for noted in (each for extension in _installed(view) for each in extension.privileges):
+    for noted in (each for e in _installed(view) for each in initial_privileges(view.snapshot, e)):
         member = view.snapshot.get(noted.object_id)
         assert member is not None, noted
         items = tuple(each for each in noted.acl or () if {each.grantee, each.grantor} <= roles)
@@ -144,5 +144,5 @@ def _initial(oid: int, class_id: int, items: tuple[str, ...]) -> Record:
 @live_table("pg_largeobject_metadata")
 def _stop_incomplete_dump(context: ExecutionContext, _view: CatalogView) -> list[Record]:
     """List nothing: the binder adds the large objects from their own table."""
-    require_dumped_schedules(context.catalog, context.session.query_text)
+    watch_dump("pg_largeobject_metadata", context)
     return []

@@ -18,6 +18,7 @@ import msgspec
 from cluster import features
 from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context.api import Result
+from nodedb.session.context.attachments import Attachment
 from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.context.reports import type_of
 from nodedb.session.execution import older_storages, serving
@@ -34,6 +35,16 @@ if TYPE_CHECKING:
     from sql.catalog.snapshot import CatalogSnapshot
 
 _NAME: Final = re.compile(r"([0-9A-F]{8,15})-([0-9A-F]{8,15})-([0-9]{1,9})")
+
+
+class DumpChoice(Attachment):
+    """The tables that pg_dump's patterns have matched, and 0 once it has expanded one.
+
+    If it is lost, the dump counts as whole (``sql.system_catalogs.dumped_schedules``).
+    """
+
+    def __init__(self) -> None:
+        self.table_ids: set[int] = set()
 
 
 def _name(key: SnapshotKey) -> str:

@@ -20,6 +20,7 @@ from sql.catalog.key_versions.key_changes import rebuild_reason
 from sql.catalog.options.cron_times import time_after
 from sql.errors import InsufficientPrivilege, UndefinedObject, WrongObjectType
 from sql.functions.naming.reg import RegResolver
+from sql.system_catalogs.dumped_schedules import require_all_owned
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -36,7 +37,9 @@ async def schedule_rows(session: SessionContext) -> list[Row]:
     await _settle(session)
     catalog, group = session.catalog(), session.node.transactions.group
     rows: list[Row] = []
-    for schedule in _visible_schedules(session):
+    schedules = _visible_schedules(session)
+    require_all_owned(catalog, session.query_text, len(schedules))
+    for schedule in schedules:
         last = next(run_records.history(group, schedule.id), None)
         coming = time_after(schedule.cron, schedule.time_zone, session.now())
         rows.append(
@@ -57,6 +60,7 @@ async def schedule_rows(session: SessionContext) -> list[Row]:
                 schedule.command,
                 schedule.id,
                 (schedule.job_name or None) if schedule.extension_id else schedule.name,
+                bool(schedule.extension_id),
             )
         )
     return rows
