@@ -249,3 +249,5 @@ VERSIONED_CTIDS: Final = Feature(22, "0.7.0")
 """A ``ctid`` names a version of its row, and a row's stamp may have that version's serial."""
 CORRECTED_EXPRESSIONS: Final = Feature(22, "0.7.0")
 """Inlined functions and anonymous rows have PostgreSQL's collations in stored keys."""
+ORDERED_RAISE: Final = Feature(22, "0.7.0")
+"""The log refuses a join or a catalog change that was checked before the version was raised."""

@@ -20,6 +20,9 @@ from __future__ import annotations
 
 from typing import Final, assert_never
 
+from msgspec.structs import replace
+
+from cluster import features
 from cluster.metadata import epochs, routing, slots, topology, trust
 from cluster.metadata.command import (
     AbortChange,
@@ -132,7 +135,7 @@ class ClusterState(ClusterData):
             case LeadershipTransfer():
                 return routing.prefer_leader(self, command, index)
             case ClusterVersionBump():
-                return _bump_version(self, command)
+                return _bump_version(self, command, index)
             case Setting():
                 return _set(self, command, index)
             case BootstrapCluster():
@@ -255,7 +258,7 @@ def _bootstrap(data: ClusterData, command: BootstrapCluster) -> Outcome:
     return APPLIED
 
 
-def _bump_version(data: ClusterData, command: ClusterVersionBump) -> Outcome:
+def _bump_version(data: ClusterData, command: ClusterVersionBump, index: int) -> Outcome:
     """Roll the features forward, once every node speaks the version."""
     wanted = command.to_version
     if wanted <= data.cluster_version:
@@ -269,6 +272,9 @@ def _bump_version(data: ClusterData, command: ClusterVersionBump) -> Outcome:
             return CommandRefused(
                 f"node {node_id} speaks wire version {node.wire_version} only", "state"
             )
+    if features.ORDERED_RAISE.is_active(wanted) and data.is_distributed:
+        # The proposer's lock may have lapsed, so a change on its way has to be checked again.
+        data.catalog_order = replace(data.catalog_order, index=index)
     data.cluster_version = wanted
     return APPLIED
 

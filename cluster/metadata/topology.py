@@ -41,6 +41,13 @@ def join(data: ClusterData, command: NodeJoin, index: int) -> Outcome:
     node_id = command.node_id
     if node_id <= 0:
         return CommandRefused(f"invalid node_id {node_id}: it must be above 0", "limit")
+    version = data.cluster_version
+    if features.ORDERED_RAISE.is_active(version) and command.wire_version < version:
+        return CommandRefused(
+            f"node {node_id} speaks wire version {command.wire_version} only, and the cluster "
+            f"version is {version}: upgrade the node",
+            "state",
+        )
     known = data.nodes.get(node_id)
     if known is not None:
         return _rejoin(data, known, command, index)

@@ -213,6 +213,7 @@ def test_the_version_of_a_new_cluster(cluster: ClusterProcess) -> None:
     for value, error in (
         ("1", psycopg.errors.ObjectNotInPrerequisiteState),
         ("99", psycopg.errors.InvalidParameterValue),
+        ("'0000000019999999999999999999999'", psycopg.errors.InvalidParameterValue),
         ("'new'", psycopg.errors.InvalidParameterValue),
     ):
         with pytest.raises(error):

@@ -26,6 +26,7 @@ ABOUT_VERSIONS = {
         "1 <= self.wire_version_min <= self.wire_version_max <= WIRE_VERSION"
     ],
     "cluster/transport/frame.py": ["1 <= head[0] <= WIRE_VERSION"],
+    "cluster/metadata/topology.py": ["command.wire_version < version"],
     "nodedb/derived/checks/replicas.py": ["request.wire_version != WIRE_VERSION"],
     # The operator raises the cluster version, and is told of it.
     "cluster/metadata/state.py": [
@@ -34,7 +35,7 @@ ABOUT_VERSIONS = {
         "wanted <= data.cluster_version",
         "wanted == data.cluster_version",
     ],
-    "nodedb/session/statements/admin/cluster_settings.py": ["0 < int(text[:9]) <= WIRE_VERSION"],
+    "nodedb/session/statements/admin/cluster_settings.py": ["0 < int(text) <= WIRE_VERSION"],
     "nodedb/server/monitoring/event_recorder.py": [
         "cluster.cluster_version != self._cluster_version"
     ],

@@ -122,7 +122,7 @@ def _next_version(session: SessionContext, statement: AlterCluster) -> ClusterVe
     if not statement.values:
         raise CantChangeRuntimeParam("the cluster version cannot be taken back")
     text = join_values("version", statement.values)
-    if not (text.isascii() and text.isdigit() and 0 < int(text[:9]) <= WIRE_VERSION):
+    if not (text.isascii() and text.isdigit() and len(text) < 20 and 0 < int(text) <= WIRE_VERSION):
         raise InvalidParameterValue(
             f'invalid value for parameter "version": "{text}"',
             hint=f"This node knows the versions 1 to {WIRE_VERSION}.",

@@ -227,6 +227,25 @@ def test_the_version_rises_when_every_node_speaks_it() -> None:
     assert log.state.cluster_version == 2
 
 
+def test_a_join_that_was_admitted_before_the_version_rose_is_refused() -> None:
+    log = Log(node_join(1, wire_version=22), ClusterVersionBump(1, 22))
+    assert "upgrade the node" in log.refuse(node_join(2, wire_version=21))
+    assert log.apply(node_join(2, wire_version=22)) == APPLIED
+
+
+def test_a_catalog_change_that_was_checked_before_the_version_rose_is_refused() -> None:
+    log = Log(node_join(1, wire_version=22), ClusterVersionBump(1, 19))
+    log.apply(SetGroups((GroupReplicas(1, (1,)),)))
+    made_at = {
+        "base_index": log.state.catalog_order.index,
+        "transaction_id": 0,
+        "prepared_index": 0,
+    }
+    assert log.state.catalog_order.refusal(**made_at) is None
+    log.apply(ClusterVersionBump(19, 22))
+    assert log.state.catalog_order.refusal(**made_at) is not None
+
+
 # Routing
 
 
