@@ -452,7 +452,7 @@ def _serial_sequence(context: ExecutionContext, table_name: str, column_name: st
 
 @implements("pg_sleep(float8)", context=True)
 async def _sleep(context: ExecutionContext, seconds: float) -> str:
-    await context.session.sleep(max(seconds, 0.0))
+    await context.session.sleep(seconds if seconds > 0 else 0.0)  # NaN is no time either.
     return ""
 
 
