@@ -59,7 +59,7 @@ select archived_count, (pg_stat_get_archiver()).failed_count, (pg_stat_get_archi
 select wal_records > 0, wal_bytes > 0 from pg_stat_wal;
 select wal_bytes > 0, (pg_stat_get_wal()).wal_write >= 0, (pg_stat_get_wal()).wal_sync >= 0 from pg_stat_get_wal();
 select count(*) from pg_stat_recovery_prefetch;
-select count(*) > 0, sum(size) > 0, max(modification) <= now() from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$';
+select count(*) > 0, sum(size) > 0, max(modification) <= clock_timestamp() from pg_ls_waldir() where name ~ '^[0-9A-F]{24}$';
 select pg_current_logfile(), pg_current_logfile('stderr');
 select setting from pg_show_all_settings() where name = 'track_counts';
 select (select count(*) from pg_ls_archive_statusdir()), (select count(*) from pg_ls_tmpdir()), (select count(*) from pg_ls_tmpdir(1663));
@@ -73,7 +73,7 @@ select count(*) from pg_stat_get_activity(-5);
 -- Control data and recovery
 select pg_control_version, catalog_version_no, system_identifier <> 0 from pg_control_system();
 select (pg_control_system()).system_identifier = (pg_control_system()).system_identifier;
-select timeline_id, checkpoint_time <= now(), (pg_control_checkpoint()).prev_timeline_id, (pg_control_checkpoint()).redo_lsn >= '0/0' from pg_control_checkpoint();
+select timeline_id, checkpoint_time <= clock_timestamp(), (pg_control_checkpoint()).prev_timeline_id, (pg_control_checkpoint()).redo_lsn >= '0/0' from pg_control_checkpoint();
 select database_block_size, max_identifier_length, (pg_control_init()).max_index_columns, (pg_control_init()).float8_pass_by_value from pg_control_init();
 select *, (pg_control_recovery()).backup_start_lsn, (pg_control_recovery()).backup_end_lsn from pg_control_recovery();
 select pg_is_in_recovery();
