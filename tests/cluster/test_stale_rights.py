@@ -52,6 +52,22 @@ def test_a_revocation_counts_at_once(cluster, level, begin):
                 client.rollback()
 
 
+@pytest.mark.parametrize("text", ["SET TRANSACTION", "BEGIN"])
+def test_an_open_block_takes_its_time_under_a_stale_level(cluster, text):
+    admin = cluster.nodes[1].connect(options="-c nodedb.read_consistency=eventual")
+    wait_for(lambda: reads_here(admin, "plain"), 10, "an answer of the replica")
+    middle = "SELECT (now() + '50 ms')::text FROM pg_sleep(0.1)"
+    [(moment,)] = query(cluster.nodes[1], middle)
+    query(cluster.nodes[1], "INSERT INTO vault VALUES (2, 'later')")
+    counting = "SELECT count(*) FROM vault"
+    wait_for(lambda: admin.execute(counting).fetchall() == [(2,)], 10, "the new row")
+    admin.execute("BEGIN")
+    admin.execute(f"{text} AS OF SYSTEM TIME '{moment}'")
+    assert admin.execute(counting).fetchall() == [(1,)]
+    admin.rollback()
+    query(cluster.nodes[1], "DELETE FROM vault WHERE id = 2")
+
+
 def test_without_a_majority_only_whole_tables_are_read(cluster):
     survivor, *others = cluster.nodes
     query(survivor, "DELETE FROM member")

@@ -8,7 +8,7 @@ from cluster.follower_read import Choice, ReadRefusal, Strong
 from nodedb.session.execution import as_of, past_rights
 from nodedb.session.execution.older_storages import forget_plans
 from nodedb.session.plans.execution_site import ExecutionSite
-from sql.ast.utility import Begin
+from sql.ast.utility import Begin, SetTransaction
 from sql.errors import InvalidParameterValue
 
 if TYPE_CHECKING:
@@ -92,6 +92,8 @@ def choose_as_of(session: Session, batch: ClientBatch, *, has_leader: bool) -> C
     statements = batch.statements
     if batch.site is not ExecutionSite.ROWS or statements is None or len(statements) != 1:
         return None
+    if session.block.state == "open" and isinstance(statements[0], (Begin, SetTransaction)):
+        return None  # It first has to find out whether its block has read already.
     try:
         wanted: ReadLevel | AsOf | None = as_of.wanted(session, statements[0])
         if as_of.is_denied(session, statements[0]):
