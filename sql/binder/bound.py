@@ -260,6 +260,8 @@ class RowExpr:
     typmod: int = NO_TYPMOD
     span: Span = NO_SPAN
     presence: tuple[BoundExpr, ...] = ()
+    collations: tuple[str, ...] = ()
+    """Those that the fields of an anonymous row have, if any differs from that of its type."""
 
 
 @immutable(eq=False)

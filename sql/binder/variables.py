@@ -15,6 +15,7 @@ from sql.catalog.lookup.row_types import attributes_of, has_collated_field
 from sql.errors import AmbiguousColumn, UndefinedColumn, UndefinedParameter
 from sql.functions.collated_fields import CollatedField
 from sql.functions.texts.collated import collatable
+from sql.types.catalog import RECORD
 
 if TYPE_CHECKING:
     from sql.ast.query import Parameter, Star
@@ -85,7 +86,10 @@ def _reference(state: BindState, variable: ProgramVariable, span: Span) -> Param
         row_type, position = variable.attribute
         live = [each for each in attributes_of(state.catalog, row_type) or () if not each.dropped]
         collation = live[position].collation if position < len(live) else ""
-    state.collated |= any(isinstance(each, CollatedField) for each in variable.fields or ())
+    state.collated |= variable.type is RECORD and (
+        variable.fields is None
+        or any(isinstance(each, CollatedField) or each[1] is RECORD for each in variable.fields)
+    )
     state.collated |= bool(collation) or (
         variable.type.descriptor_id > 0 and has_collated_field(state.catalog, variable.type)
     )

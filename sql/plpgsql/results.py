@@ -6,6 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from sql.errors import DatatypeMismatch, FeatureNotSupported, SqlSyntaxError
+from sql.functions.collated_fields import as_record
 from sql.plpgsql.expressions import TypedSite
 from sql.plpgsql.frame import FOUND, PLACE, RESULT, ROW_COUNT, Action, Frame
 from sql.plpgsql.queries import compile_query, is_select_into
@@ -140,7 +141,8 @@ class RoutineResult:
             return self._assigner.cast(value, sql_type, self._type)
         expected = self._row_layout()
         if expected is None:
-            return value
+            carrying = as_record(self._environment.host.context.catalog, sql_type)
+            return value if carrying is None else carrying(value)
         layout = self._assigner.layout_of_value(value, sql_type)
         return self._row_value(self._fitted(value, layout, expected, _OTHER_RECORD), expected)
 

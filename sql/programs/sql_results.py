@@ -12,6 +12,7 @@ from sql.binder.state import var_of
 from sql.binder.statement import new_state
 from sql.errors import InvalidFunctionDefinition
 from sql.functions.builtin import REGISTRY
+from sql.functions.collated_fields import as_record, collated_row_maker, with_collations
 from sql.functions.containers.domains import check_value
 from sql.planner.compiler.codegen import positions, row_function
 from sql.types.base import NO_TYPMOD
@@ -45,6 +46,8 @@ def result_maker(
     if len(columns) == 1 and source.kind != "procedure":
         column = var_of(columns[0])
         value = coerce_with_typmod(state, column, result, NO_TYPMOD, "assignment")
+        if result is RECORD and (carrying := as_record(catalog, column.type)) is not None:
+            return lambda row, _context: None if row[0] is None else carrying(row[0])
         if value is not None:
             return row_function((value,), layout, None, single=True).call
         if not is_row:
@@ -52,7 +55,8 @@ def result_maker(
     if not is_row:
         raise _mismatch(source, "Final statement must return exactly one column.")
     if result is RECORD and not source.result_fields:
-        as_it_is = row_maker(tuple((c.name, c.type, c.typmod) for c in columns))
+        fields = tuple((c.name, c.type, c.typmod) for c in columns)
+        as_it_is = collated_row_maker(with_collations(fields, [c.collation for c in columns]))
         return lambda row, _context: as_it_is(row)
     convert = row_function(_fields(state, source, columns), layout, None).call
     make = row_maker(source.result_fields)

@@ -127,6 +127,12 @@ def collated_row(plain: SqlType, fields: tuple[SqlType, ...]) -> SqlType:
             for own, value in zip(keys, row, strict=False)
         )
 
+    return row_label(plain, key)
+
+
+def row_label(plain: SqlType, key: Callable[[Any], Any]) -> SqlType:
+    """Return a new type by which rows compare as their keys do."""
+
     def in_index(_row: Datum) -> bytes:
         raise AssertionError("rows are labelled in queries only")
 

@@ -22,7 +22,7 @@ class RecordValue(tuple[Datum, ...]):
     names: tuple[str, ...]
     types: tuple[SqlType, ...]
     collated_fields: "Fields" = ()
-    """The fields of a program's record, if one of them has a collation."""
+    """The fields, if one has a collation and the value may reach a program as a ``record``."""
 
     def __new__(
         cls, values: Iterable[Datum], types: tuple[SqlType, ...], names: tuple[str, ...] = ()
@@ -34,9 +34,10 @@ class RecordValue(tuple[Datum, ...]):
         self.names = names
         return self
 
-    def __reduce__(self) -> tuple[type["RecordValue"], tuple[Any, ...]]:
+    def __reduce__(self) -> tuple[Any, ...]:
         """Pickle as it is made."""
-        return RecordValue, (tuple(self), self.types, self.names)
+        made = RecordValue, (tuple(self), self.types, self.names)
+        return (*made, {"collated_fields": self.collated_fields}) if self.collated_fields else made
 
 
 _GUESSED_TYPES: Final[dict[type, SqlType]] = {

@@ -248,6 +248,7 @@ def call_operator(
     if function.volatility == "volatile":
         state.needs.volatile = True
     function = of_version(state, function, args)
+    state.collated |= result is RECORD and function.call is not None and not function.columns
     folded = _fold(function, args, result)
     if folded is not None:
         return replace(folded, span=span) if left is None else folded

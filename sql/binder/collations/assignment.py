@@ -17,6 +17,7 @@ from sql.binder import bound as b
 from sql.binder.calling.user_aggregates import accumulator_of, user_aggregate_under
 from sql.binder.collations import by_locale
 from sql.binder.collations.derivation import (
+    CARRIED,
     CONFLICT,
     EXPLICIT,
     IMPLICIT,
@@ -38,7 +39,9 @@ from sql.catalog.descriptors.collations import collation_oid, locale_of
 from sql.catalog.lookup.collation_names import collation_name, shown_collation
 from sql.catalog.lookup.row_types import attributes_of
 from sql.errors import CollationMismatch
-from sql.functions.registry import AggregateFunction
+from sql.functions.collated_fields import as_record
+from sql.functions.containers.carried_collations import carrying_row
+from sql.functions.registry import AggregateFunction, Cast, Function
 from sql.functions.texts.by_locale import extreme_by, operator_by
 from sql.functions.texts.collated import (
     COMPARISON,
@@ -92,6 +95,8 @@ class _Pass:
             return sql_type if rows is element else rows.array or sql_type
         if not _has_rows(sql_type):
             return by_locale.compared_type(sql_type, self._locale(found), is_ordered=is_ordered)
+        if sql_type is RECORD and found.is_carried:
+            return carrying_row(self._default)
         attributes = attributes_of(self._catalog, sql_type) or ()
         named = ((known_type(a.type_oid), a.collation) for a in attributes if not a.dropped)
         fields = [(kind, of_column(kind, collation)) for kind, collation in named]
@@ -199,8 +204,10 @@ class _Pass:
             return None
         other = right.type.element if type(node) is b.ScalarArrayExpr else right.type
         assert other is not None
+        if inputs.is_carried and other.category == "C":
+            rows = other.base
         collated = self._compared(rows, inputs, is_ordered=operator.comparison not in ("=", "<>"))
-        if collated is rows or (rows is not RECORD and other.base not in (rows, RECORD)):
+        if collated is rows or (left.type is not RECORD and other.base not in (rows, RECORD)):
             return node
         operator, left = operator_by(operator, collated), by_locale.relabelled(left, collated)
         if type(node) is b.ScalarArrayExpr:
@@ -226,11 +233,10 @@ class _Pass:
         if type(node) is b.ParameterRef and node.collation:
             return node, Derivation(IMPLICIT, node.collation, node.span)
         if type(node) is b.ParameterRef and node.type is RECORD and node.fields:
-            fields = tuple(
-                (each[1], of_column(each[1], getattr(each, "collation", "")))
-                for each in node.fields
-            )
+            fields = tuple((each[1], _of_field(each)) for each in node.fields)
             return node, NO_COLLATION._replace(fields=fields)
+        if type(node) is b.ParameterRef and node.type is RECORD:
+            return node, CARRIED
         return node, of_type(node.type, node.span)
 
     def case_operand(self, node: b.CaseOperand) -> tuple[Any, Derivation]:
@@ -257,7 +263,21 @@ class _Pass:
         """Derive a call; ``pg_collation_for`` is answered here."""
         if node.function.name == "pg_collation_for":
             return self._collation_for(node)
-        return self._general(node)
+        new, found = self._general(node)
+        if (call := node.function.call) is None or type(new) is not b.CallExpr:
+            return new, found
+        if RECORD in node.function.arg_types:
+            new = replace(new, args=tuple(map(self._carrying, new.args)))
+        return new, CARRIED if node.type is RECORD and not call.result_fields else found
+
+    def _carrying(self, node: b.BoundExpr) -> b.BoundExpr:
+        """Make a composite value carry its fields' collations, for it may be read as a record."""
+        row_type = node.type
+        if (convert := as_record(self._catalog, row_type)) is None:
+            return node
+        function = Function(0, row_type.name, (row_type,), row_type, convert)
+        cast = Cast(row_type, row_type, "implicit", function)
+        return b.CastExpr(node, row_type, "function", cast, explicit=False, span=location(node))
 
     def _collation_for(self, node: b.CallExpr) -> tuple[Any, Derivation]:
         argument = node.args[0]
@@ -304,8 +324,10 @@ class _Pass:
         """Derive a row: its fields are independent and it has no collation."""
         derived = [self.derive(item) for item in node.items]
         fields = tuple((new.type, implicit(found, NO_SPAN)) for new, found in derived)
-        items = tuple(new for new, _ in derived)
-        return replace(node, items=items), Derivation(NONE, fields=fields)
+        items = tuple(self._carrying(new) if node.type is RECORD else new for new, _ in derived)
+        own = tuple(_own_collation(kind, found) for kind, found in fields)
+        collations = own if node.type is RECORD and any(own) else ()
+        return replace(node, items=items, collations=collations), Derivation(NONE, fields=fields)
 
     def field_of(self, node: b.FieldExpr) -> tuple[Any, Derivation]:
         """Derive a field: it has its attribute's collation, or its type's."""
@@ -660,6 +682,17 @@ class _Pass:
         return replace(plan, returning=tuple(expression for expression, _ in derived))
 
 
+def _own_collation(sql_type: SqlType, found: Derivation) -> str:
+    """Return a value's collation, or "" if that is its type's."""
+    collation = implicit(found, NO_SPAN).collation if collatable(sql_type) else ""
+    return "" if not collation or collation == collation_of_type(sql_type) else collation
+
+
+def _of_field(field: tuple[str, SqlType, int]) -> Derivation:
+    """Derive a field of a program's record."""
+    return CARRIED if field[1] is RECORD else of_column(field[1], getattr(field, "collation", ""))
+
+
 def _has_rows(sql_type: SqlType) -> bool:
     base = (sql_type.base.element or sql_type).base
     return base.category == "C" or base is RECORD
@@ -763,11 +796,8 @@ def assign_collations(
 
 
 def _with_collation(column: b.OutputColumn, found: Derivation | None) -> b.OutputColumn:
-    if found is None or not collatable(column.type):
-        return column
-    collation = implicit(found, NO_SPAN).collation
-    is_own = collation == collation_of_type(column.type)
-    return column if is_own else replace(column, collation=collation)
+    collation = "" if found is None else _own_collation(column.type, found)
+    return replace(column, collation=collation) if collation else column
 
 
 def assign_to_part(state: BindState, part: Any) -> Any:

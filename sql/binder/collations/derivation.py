@@ -41,15 +41,20 @@ class Derivation(NamedTuple):
     other_span: Span = NO_SPAN
     fields: tuple[tuple[SqlType, Any], ...] = ()
     """For an anonymous row, or an array of such: each field's type and ``Derivation``."""
+    is_carried: bool = False
+    """For an anonymous row: only its value knows its fields and their collations."""
 
 
 NO_COLLATION: Final = Derivation(NONE)
 UNDETERMINED: Final = Derivation(NONE, "?")
 """The derivation of a column whose values come from conflicting collations."""
+CARRIED: Final = Derivation(NONE, is_carried=True)
 
 
 def combine(catalog: Catalog, left: Derivation, right: Derivation) -> Derivation:
     """Derive the collation of a function's inputs; 42P21 for two explicit ones."""
+    if (left.is_carried and right.strength == NONE) or (right.is_carried and left.strength == NONE):
+        return CARRIED
     if left.fields and len(left.fields) == len(right.fields):
         pairs = zip(left.fields, right.fields, strict=True)
         return left._replace(
@@ -107,7 +112,8 @@ def of_type(sql_type: Any, span: Span) -> Derivation:
 
 def _of_rows(sql_type: SqlType, inputs: Derivation) -> Derivation:
     """Derive a result without a collation: anonymous rows keep those of their fields."""
-    return inputs if inputs.fields and (sql_type.element or sql_type) is RECORD else NO_COLLATION
+    is_of_rows = inputs.fields or inputs.is_carried
+    return inputs if is_of_rows and (sql_type.element or sql_type) is RECORD else NO_COLLATION
 
 
 def of_result(node: Any, inputs: Derivation) -> Derivation:

@@ -214,6 +214,7 @@ def build_call(
             for n, t in function.columns
         )
         function = replace(function, columns=columns)
+    state.collated |= result is RECORD and function.call is not None and not function.columns
     return CallExpr(function, bound, result, span=span)
 
 

@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.errors import SqlError
 from sql.executor.row_errors import attach_rows
+from sql.functions.collated_fields import collated_row_maker, with_collations
 from sql.functions.sql_json.form import DEFERRED
 from sql.planner.analysis.draws import drawn_sequences, may_interfere
 from sql.planner.compiler import runtime
@@ -355,6 +356,11 @@ def _row(writer: Writer, expression: b.RowExpr) -> Value:
     make = writer.constant(RecordValue)
     values = writer.emit_tuple(expression.items)
     code = f"{make}({values}, {types}, {names})"
+    if expression.collations:
+        pairs = zip(expression.names, expression.items, strict=True)
+        fields = tuple((name, item.type, item.typmod) for name, item in pairs)
+        collated = collated_row_maker(with_collations(fields, expression.collations))
+        code = f"{writer.constant(collated)}({values})"
     presence = [writer.emit(e) for e in expression.presence]
     if not presence or not all(value.nullable for value in presence):
         return writer.assign(code, nullable=False)
