@@ -258,6 +258,27 @@ def test_an_index_that_is_too_large_for_the_last_transaction(
     assert site.sql("narrow", "SELECT count(*) FROM big") == [(5000,)]
 
 
+def test_columns_of_oid_that_name_objects_are_reported_and_large_objects_are_kept(
+    site: Site, capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    site.sql("nodedb", "CREATE DATABASE audited")
+    site.sql(
+        "audited",
+        """CREATE TABLE other (); CREATE TABLE log (relid oid, picture oid, built_in oid);
+        INSERT INTO log VALUES ('log'::regclass, lo_from_bytea('other'::regclass, 'x'), 23)""",
+    )
+    [(old,)] = site.sql("audited", "SELECT relid FROM log")
+    own = Site(site.node, tmp_path / "audited")
+    assert main(["backup", "--url", site.url(), own.repository]) == 0
+    (line,) = own.restore(capsys, 1, "--database", "audited=reviewed")
+    [(new, *row)] = site.sql(
+        "reviewed", "SELECT 'log'::regclass::oid, relid, lo_get(picture) FROM log"
+    )
+    assert row == [old, b"x"]
+    assert line.startswith("OLD OIDS: relid of table reviewed.public.log are as in the backup: ")
+    assert f"({old} is now {new})" in line
+
+
 def test_tables_that_cannot_follow_new_oids_are_named(
     site: Site, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:

@@ -247,20 +247,27 @@ def test_a_dropped_database_gives_its_keys_back(serve: Serve, tmp_path: Path) ->
         wait_for(lambda: key_count() == before, node.lag_seconds, "keys given back")
 
 
-def test_a_warning_names_columns_of_oid_that_name_the_template_s_objects(tmp_path: Path) -> None:
+def test_a_column_of_oid_that_names_the_template_s_objects_is_refused(tmp_path: Path) -> None:
     with running(tmp_path / "store") as node, node.connect() as session:
         session.execute("CREATE DATABASE pattern")
-        with node.connect(dbname="pattern") as inside:
-            inside.execute(
-                "CREATE TABLE t (one oid, many oid[], built_in oid, large oid, named regclass);"
-                "INSERT INTO t VALUES ('t'::regclass, ARRAY[1, 't'::regclass::oid], 23,"
-                " lo_from_bytea(0, 'x'), 't')"
-            )
-        said: list[str | None] = []
-        session.add_notice_handler(lambda notice: said.append(notice.message_primary))
+
+        def change(text: str) -> None:
+            with node.connect(dbname="pattern") as inside:
+                inside.execute(text)
+
+        change(
+            "CREATE TABLE t (one oid, many oid[], built_in oid, large oid); CREATE TABLE u ();"
+            "INSERT INTO t VALUES ('t'::regclass, ARRAY[1, 't'::regclass::oid], 23,"
+            " lo_from_bytea('u'::regclass, 'x'));"
+            "ALTER TABLE t ADD added oid DEFAULT 't'::regclass"
+        )
+        for column, new_type in (("one", "regclass"), ("many", "regclass[]"), ("added", "bigint")):
+            with pytest.raises(errors.FeatureNotSupported, match=f'"{column}" of table "public.t"'):
+                session.execute("CREATE DATABASE made TEMPLATE pattern")
+            change(f"ALTER TABLE t ALTER {column} TYPE {new_type}")
         session.execute("CREATE DATABASE made TEMPLATE pattern")
-        assert said == [
-            f'column "{name}" of table "public.t" holds OIDs of the template\'s objects, '
-            "whose copies have other OIDs"
-            for name in ("one", "many")
-        ]
+        with node.connect(dbname="made") as inside:
+            found = inside.execute(
+                "SELECT one::text, many[2]::text, built_in, lo_get(large) FROM t"
+            )
+            assert found.fetchall() == [("t", "t", 23, b"x")]

@@ -98,22 +98,5 @@ class NamedValues:
         return oid
 
 
-class PlainOids(NamedValues):
-    """Finds values of ``oid`` that are the old OIDs of ``ids``.
-
-    They are not changed, for such a number may as well mean a large object, or nothing.
-    """
-
-    TYPES = frozenset((types.OID,))
-
-    def naming(self, stored: bytes) -> set[int]:
-        """Return the positions at which a row has one."""
-        old, new = decode_stored(stored), decode_stored(self.row(stored))
-        return {at for at in self.positions if at < len(old) and old[at] != new[at]}
-
-    def _new(self, oid: int, least: int) -> int:  # noqa: ARG002  as in the base
-        return self._ids.get(oid, oid)
-
-
 def _changed(change: Change | None, form: Any) -> Any:
     return form if change is None or form is None else change(form)

@@ -19,12 +19,13 @@ from nodedb.kv.locks.table import ACCESS_SHARE, SHARE
 from nodedb.kv.metadata.claims import Claim, object_resource
 from nodedb.session.context.roles import as_owner_of
 from nodedb.session.execution import serving
-from nodedb.session.statements.ddl.named_values import NamedValues, PlainOids
+from nodedb.session.statements.ddl.named_values import NamedValues
 from nodedb.session.statements.ddl.owners_work import run_as_owner
+from nodedb.session.statements.ddl.plain_oids import outdated_oids
 from nodedb.txn.rows.storage_copy import StorageCopy
 from sql.catalog.database_copy import DatabaseCopy
 from sql.catalog.derived import contents
-from sql.catalog.descriptor import Schema, Sequence, Table
+from sql.catalog.descriptor import Sequence, Table
 from sql.catalog.descriptors.subscriptions import SubscribedTable, Subscription
 from sql.catalog.key_versions.key_changes import (
     outdated_indexes,
@@ -32,7 +33,7 @@ from sql.catalog.key_versions.key_changes import (
     with_trusted_primary_key,
 )
 from sql.catalog.replication.replication_store import find_replication_table
-from sql.errors import InvalidCatalogName
+from sql.errors import FeatureNotSupported, InvalidCatalogName
 from sql.planner.compiler.tables import table_access
 
 if TYPE_CHECKING:
@@ -65,8 +66,8 @@ async def copy_database(
             table = replace(new.stored_in(home), columns=NamedValues(old, copy.ids).columns(new))
             if table != new:
                 env.overlay.put(table)
+            await _refuse_plain_oids(session, store, old, copy)
             left = await _copy_rows(session, store, old, table, copy)
-            await _warn_of_oids(session, store, old, copy)
             unfilled += [(old, table, index) for index in table.indexes if index.index_id in left]
     # After the snapshot, so that none is behind a value that a row of it has.
     states = await session.node.sequences.read_all(
@@ -115,27 +116,20 @@ def _copied(snapshot: CatalogSnapshot, template: Database) -> list[AnyDescriptor
     ]
 
 
-async def _warn_of_oids(
+async def _refuse_plain_oids(
     session: SessionContext, store: StatementStore, table: Table, copy: DatabaseCopy
 ) -> None:
-    """Name the columns of ``oid`` whose values go on naming the template's objects."""
-    oids = PlainOids(table, copy.ids)
-    schema = session.node.metadata.catalog.get(table.schema_id)
-    if not oids.positions or not isinstance(schema, Schema):
-        return
-    found: set[int] = set()
-    scan = store.scan_stored(table)
-    while found != oids.positions and (rows := await scan.next_batch()):
-        found.update(*map(oids.naming, rows))
-        await session.checkpoint()
-    for column in table.visible_columns:
-        if column.position in found:
-            session.notice(
-                "WARNING",
-                "01000",
-                f'column "{column.name}" of table "{schema.name}.{table.name}" holds OIDs of '
-                "the template's objects, whose copies have other OIDs",
-            )
+    """Raise 0A000 if a column of ``oid`` would go on naming the template's objects."""
+    catalog = session.node.metadata.catalog
+    found = await outdated_oids(session, store, catalog, table, copy.ids)
+    if found and (schema := catalog.get(table.schema_id)) is not None:
+        raise FeatureNotSupported(
+            f'column "{next(iter(found))}" of table "{schema.name}.{table.name}" holds OIDs of '
+            "the template's objects",
+            detail="The copies get other OIDs, and a value of type oid cannot follow them.",
+            hint="In the template, change the column's type to regclass or another reg type, "
+            "or to bigint if its numbers must stay as they are.",
+        )
 
 
 async def _copy_rows(

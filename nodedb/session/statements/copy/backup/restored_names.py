@@ -6,7 +6,7 @@ The OIDs are known only in a restore's last transaction, so such a table is writ
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
@@ -15,6 +15,7 @@ from nodedb.session.execution import admission
 from nodedb.session.statements.copy.backup.restored_indexes import fault_text
 from nodedb.session.statements.ddl.named_values import SEARCH_TYPES, NamedValues
 from nodedb.session.statements.ddl.owners_work import run_as_owner
+from nodedb.session.statements.ddl.plain_oids import has_plain_oids, outdated_oids
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.descriptor import Index
 from sql.catalog.inheritance.hierarchy import ancestor_ids
@@ -31,6 +32,8 @@ if TYPE_CHECKING:
     from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
     from sql.catalog.descriptor import Table
 
+_SHOWN_OIDS_MAX: Final = 20
+
 
 async def follow_new_ids(
     session: SessionContext,
@@ -45,6 +48,7 @@ async def follow_new_ids(
     faults = []
     for staged in loaded:
         table = current(env, staged.id)
+        faults += await _plain_oid_faults(session, env, table, ids)
         values = NamedValues(table, ids)
         if not values.positions:
             continue
@@ -52,13 +56,35 @@ async def follow_new_ids(
         if error := await run_as_owner(
             session, table, partial(_rewrite, session, env, table, values, filled)
         ):
-            snapshot = env.overlay.snapshot
-            homes = snapshot.get(snapshot.database_of(table)), snapshot.get(table.schema_id), table
-            name = ".".join(quote_identifier(each.name) for each in homes if each is not None)
             columns = ", ".join(table.columns[at].name for at in sorted(values.positions))
-            faults.append(
-                f"OLD OIDS: {columns} of table {name} are as in the backup: {fault_text(error)}"
-            )
+            faults.append(_fault(env, table, columns, fault_text(error)))
+    return faults
+
+
+def _fault(env: SessionDdlEnvironment, table: Table, columns: str, reason: str) -> str:
+    snapshot = env.overlay.snapshot
+    homes = snapshot.get(snapshot.database_of(table)), snapshot.get(table.schema_id), table
+    name = ".".join(quote_identifier(each.name) for each in homes if each is not None)
+    return f"OLD OIDS: {columns} of table {name} are as in the backup: {reason}"
+
+
+async def _plain_oid_faults(
+    session: SessionContext, env: SessionDdlEnvironment, table: Table, ids: Mapping[int, int]
+) -> list[str]:
+    """Return a line for each column of ``oid`` that names objects, with their new OIDs."""
+    if not has_plain_oids(table):
+        return []
+    session.end_command()
+    store = (await admission.new_context(session, (), None)).store.newest()
+    faults, found = [], await outdated_oids(session, store, env.overlay.snapshot, table, ids)
+    for column, oids in found.items():
+        pairs = [f"{old} is now {ids[old]}" for old in sorted(oids)[:_SHOWN_OIDS_MAX]]
+        more = f", and {len(oids) - len(pairs)} more" * (len(oids) > len(pairs))
+        reason = (
+            f"type oid does not follow its objects ({', '.join(pairs)}{more}). "
+            "Update the rows, and give the column a type such as regclass."
+        )
+        faults.append(_fault(env, table, column, reason))
     return faults
 
 
