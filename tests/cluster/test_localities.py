@@ -79,6 +79,10 @@ def test_what_is_refused(cluster):
         (f"CREATE FUNCTION f() RETURNS int SET nodedb.leader_locality = '{EU}' RETURN 1", "55P02"),
     ):
         assert words in refusal(node, "strict", text), text
+    query(node, "CREATE DATABASE pictures")
+    run(node, "pictures", "SELECT lo_create(0)")
+    confining = f"ALTER DATABASE pictures SET nodedb.replica_locality = '{EU}'"
+    assert '55000 database "pictures" has had large objects' in refusal(node, "pictures", confining)
     assert run(node, "strict", "SHOW nodedb.leader_locality") == [("",)], "it was rolled back"
     run(node, "strict", f"DROP TABLE spread; {alter}replica_locality = '{EU}'")
     run(node, "strict", FILLED)
@@ -124,7 +128,8 @@ def test_a_locality_follows_its_database(cluster, tmp_path):
         assert "database second is not where it asks to be" in findings(alone)
         again = f"ALTER DATABASE second SET nodedb.leader_locality = '{EU}'"
         assert "No node has a locality" in refusal(alone, "second", again)
-        run(alone, "second", "ALTER DATABASE second RESET ALL")
+        assert "55000 no voting node allows" in refusal(alone, "second", "CREATE TABLE more ()")
+        run(alone, "second", "ALTER DATABASE second RESET ALL; CREATE TABLE more ()")
         assert query(alone, PLACE, "second") == [(None, None, True)]
 
 

@@ -50,11 +50,11 @@ def _require_no_hashed_tables(env: DdlCatalog, database: Database) -> None:
             hint="Run ALTER TABLE ... SET (distribution = 'home') on each of them first.",
         )
     if hashed:
-        env.notice(
-            "WARNING",
-            "01000",
-            f'the large objects of database "{database.name}" are not kept in its locality',
-            "Large objects are always hashed over all groups.",
+        raise ObjectNotInPrerequisiteState(
+            f'database "{database.name}" has had large objects, which are in every locality',
+            detail="Large objects are always hashed over all groups.",
+            hint="Move them into bytea columns, and load a dump without them "
+            "into a new database that has the locality.",
         )
 
 

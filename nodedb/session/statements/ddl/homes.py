@@ -20,7 +20,8 @@ from nodedb.session.statements.admin.localities import can_reserve, constraint_o
 from nodedb.session.statements.admin.rebalancing import least_loaded_group, reserved_groups
 from sql.access import acl
 from sql.catalog.descriptor import Database, Schema, Sequence, Table
-from sql.errors import ProgramLimitExceeded
+from sql.catalog.options.localities import REPLICA_LOCALITY
+from sql.errors import ObjectNotInPrerequisiteState, ProgramLimitExceeded
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterable
@@ -69,11 +70,11 @@ async def home_for(
         return 0
     own = constraint_of(planned.get(schema.database_id))
     constraint = restored if own == ANYWHERE else own
-    if constraint.replicas and not can_reserve(session.node, constraint):
-        session.notice(
-            "WARNING",
-            "01000",
-            f"no voting node allows {constraint}, so the table may be stored elsewhere",
+    # A restore goes on, and reports it: the rows must come back even if the locality is lost.
+    if own.replicas and not can_reserve(session.node, own):
+        raise ObjectNotInPrerequisiteState(
+            f"no voting node allows {own}, so the table cannot be stored there",
+            hint=f"Add nodes in that locality, or reset the database's {REPLICA_LOCALITY}.",
         )
     for owner_id in dict.fromkeys((schema.home_owner_id, schema.database_id)):
         if home := await _found_or_made(session, planned, owner_id, pending, constraint):
