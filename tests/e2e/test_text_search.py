@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
+from sql.functions.text_search.stop_word_table import STOP_WORDS
 from tests.e2e.test_backup import back_up, restore
 from tests.e2e.test_ddl_dump import PG_DUMP, dump
 from tests.lib.cluster_process import query, running_cluster
@@ -236,3 +237,19 @@ def test_a_cluster_takes_a_backup_and_follows_changes(
         query(first, "ALTER TEXT SEARCH DICTIONARY others (CaseSensitive = true)")
         for node in cluster.nodes:
             assert query(node, "SELECT to_tsvector('garden', 'shrub')::text") == [("'shrub':1",)]
+
+
+def test_an_edited_copy_of_a_built_in_file_is_refused(serve: Serve, tmp_path: Path) -> None:
+    directory = tmp_path / "files"
+    directory.mkdir()
+    (directory / "english.stop").write_text("fox\n")
+    (directory / "unaccent.rules").write_text("ä ae\n", encoding="utf-8")
+    (directory / "dutch.stop").write_text("\n".join(STOP_WORDS["dutch"].split()), encoding="utf-8")
+    with serve(tmp_path / "store", "--text-search-dir", str(directory)) as node:
+        assert query(node, "SELECT to_tsvector('dutch', 'de vos')::text") == [("'vos':2",)]
+        for name, text in (
+            ("english.stop", "SELECT to_tsvector('english', 'the fox')"),
+            ("unaccent.rules", "CREATE EXTENSION unaccent; SELECT unaccent('ä')"),
+        ):
+            with pytest.raises(psycopg.errors.ConfigFileError, match=f'"{name}" in --text-search'):
+                query(node, text)

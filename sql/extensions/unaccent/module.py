@@ -14,7 +14,7 @@ from sql.catalog.packaging.modules import LIBRARY_FOLDER, Module
 from sql.errors import UndefinedObject
 from sql.extensions.unaccent.rule_table import DECOMPOSED, FRACTIONS, NEWLY_DECOMPOSED, REPLACED
 from sql.functions.text_search.dictionaries import Dictionary, DictionaryOptions, Lexeme, Lexemes
-from sql.functions.text_search.files import lines_of
+from sql.functions.text_search.files import lines_of, refuse_edited_file
 from sql.functions.text_search.loading import dictionary_of
 from sql.types.characters import unicode
 
@@ -53,6 +53,18 @@ def _standard_rules(*, is_newer: bool) -> dict[str, str]:
     return rules
 
 
+def _rules_in(lines: list[str]) -> dict[str, str]:
+    rows = [line.split() for line in lines]
+    return {row[0]: "".join(row[1:]) for row in reversed(rows) if 0 < len(row) <= 2}
+
+
+def _are_standard(lines: list[str]) -> bool:
+    """Tell whether a file is PostgreSQL's own, in which newer versions quote some replacements."""
+    quoted = filter(None, (re.fullmatch(r'(\S+)\s+"(.+)"\s*', line) for line in lines))
+    rules = _rules_in(lines) | {each[1]: each[2].replace('""', '"') for each in quoted}
+    return rules in (_standard_rules(is_newer=False), _standard_rules(is_newer=True))
+
+
 class Unaccent(Dictionary):
     """Replaces the longest matches of its rules; knows no word in which there is none."""
 
@@ -62,9 +74,9 @@ class Unaccent(Dictionary):
         name = DictionaryOptions(given, "Unaccent", "Rules").text("Rules")
         if name == MODULE.name:
             self._rules = _standard_rules(is_newer=any(each.has_newer_rules for each in given))
+            refuse_edited_file(name, "rules", _are_standard)
         else:
-            rows = [line.split() for line in lines_of(name, "rules", "unaccent")]
-            self._rules = {row[0]: "".join(row[1:]) for row in reversed(rows) if 0 < len(row) <= 2}
+            self._rules = _rules_in(lines_of(name, "rules", "unaccent"))
         longer = sorted((each for each in self._rules if len(each) > 1), key=len, reverse=True)
         single = "".join(re.escape(each) for each in self._rules if len(each) == 1)
         choices = [*map(re.escape, longer), f"[{single}]" if single else "(?!)"]

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.catalog.descriptors.text_search import LANGUAGES
 from sql.errors import InvalidParameterValue, SqlSyntaxError, UndefinedObject
-from sql.functions.text_search.files import lines_of
+from sql.functions.text_search.files import lines_of, refuse_edited_file
 from sql.functions.text_search.stemmers import stemmer_of
 from sql.types.characters.unicode import lower
 
@@ -85,10 +85,17 @@ class DictionaryOptions:
         from sql.functions.text_search.stop_word_table import STOP_WORDS  # noqa: PLC0415
 
         name = self.text("StopWords") if "StopWords" in self._given else ""
-        if name in STOP_WORDS or not name:
-            return frozenset(STOP_WORDS.get(name, "").split())
-        lines = lines_of(name, "stop", "stop-word")
-        return frozenset(lower(line.split()[0]) for line in lines if line[:1].strip())
+        if not name:
+            return frozenset()
+        if name not in STOP_WORDS:
+            return _stop_words_in(lines_of(name, "stop", "stop-word"))
+        words = frozenset(STOP_WORDS[name].split())
+        refuse_edited_file(name, "stop", lambda lines: _stop_words_in(lines) == words)
+        return words
+
+
+def _stop_words_in(lines: list[str]) -> frozenset[str]:
+    return frozenset(lower(line.split()[0]) for line in lines if line[:1].strip())
 
 
 class Simple(Dictionary):
