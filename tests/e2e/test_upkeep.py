@@ -14,6 +14,14 @@ SCANS = "SELECT idx_scan FROM pg_stat_user_indexes WHERE indexrelname = 'by_v'"
 RESET = "SELECT stats_reset FROM pg_stat_database WHERE datname = current_database()"
 
 
+def test_a_stop_that_cannot_keep_the_statistics_logs_why(store):
+    with running(store) as node:
+        for folder in (store, *store.glob("processes/*")):
+            (folder / "statistics").mkdir()
+        assert node.stop() == 0
+        assert 'statistics" cannot be written: Is a directory' in node.log()
+
+
 def test_a_clean_stop_keeps_the_statistics_and_a_crash_says_so(store):
     with running(store) as node:
         query(node, "CREATE TABLE t (v int); CREATE INDEX by_v ON t (v); INSERT INTO t VALUES (1)")
@@ -119,7 +127,12 @@ def test_reindex_concurrently_of_a_table_passes_over_invalid_indexes(connection)
     connection.execute("CREATE TABLE t (a int); INSERT INTO t VALUES (1), (1)")
     with pytest.raises(psycopg.errors.UniqueViolation):
         connection.execute("CREATE UNIQUE INDEX CONCURRENTLY failed ON t (a)")
+    said = []
+    connection.add_notice_handler(lambda each: said.append((each.sqlstate, each.message_primary)))
     connection.execute("REINDEX TABLE CONCURRENTLY t")
+    assert said == [
+        ("0A000", 'cannot reindex invalid index "public.failed" concurrently, skipping')
+    ]
     listed = (
         "SELECT indexrelid::regclass::text, indisvalid FROM pg_index WHERE indrelid = 't'::regclass"
     )

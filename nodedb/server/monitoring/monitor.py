@@ -12,7 +12,7 @@ Each may be deleted while the node is stopped.
 
 from __future__ import annotations
 
-from contextlib import suppress
+import logging
 from operator import sub
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from nodedb.server.monitoring.measuring import VitalsMeter
     from nodedb.session.manager import SessionManager
 
+_LOGGER: Final = logging.getLogger("nodedb")
 LOOK_SECONDS: Final = 1.0
 _SAMPLE_US: Final = SAMPLE_SECONDS * 1_000_000
 _STARTED: Final = "node started"
@@ -107,8 +108,14 @@ class NodeMonitor:
     def _keep_statistics(self) -> None:
         now = sql_timestamp(self._node.clock.wall_us())
         content = kept_statistics.encode_statistics(self._node.statistics, now)
-        with suppress(OSError):  # The next start then counts them as lost.
+        try:
             self._statistics_file.write_bytes(content)
+        except OSError as error:
+            _LOGGER.warning(
+                'the statistics views will start from zero, because "%s" cannot be written: %s',
+                self._statistics_file,
+                error.strerror,
+            )
 
     def _take_statistics(self, *, has_run: bool) -> None:
         try:

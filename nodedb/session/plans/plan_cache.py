@@ -48,7 +48,7 @@ from sql.ast.query import (
 )
 from sql.binder import bind_statement, column_privileges
 from sql.binder.analysis.column_use import reads_only_public_columns
-from sql.binder.bound import BoundStatement, WithPlan
+from sql.binder.bound import BoundStatement, RulePlan, WithPlan
 from sql.binder.calling.by_rules import follow_rules
 from sql.binder.literals.enum_literals import enum_places
 from sql.binder.literals.time_literals import has_unread_times, read_times
@@ -619,6 +619,8 @@ class PlanCache:
             bound = follow_rules(bound, rules)
         locking = statement.locking if isinstance(statement, (Select, SetOperation)) else ()
         name = f"SELECT FOR {locking[0].strength.upper()}" if locking else ""
+        if isinstance(bound.plan, RulePlan) and 0 in bound.plan.selected:
+            name = "SELECT"  # The first command that rules have made is the one that is refused.
         plan = PreparedPlan(bound, plan_statement(bound, catalog, None, avoided), catalog, name)
         if may_be_long:
             plan.look_ahead()

@@ -60,6 +60,7 @@ from sql.errors import (
     UndefinedObject,
     WrongObjectType,
 )
+from sql.versions import Change
 
 if TYPE_CHECKING:
     from sql.ast.ddl import CreateIndex, Reindex
@@ -292,6 +293,16 @@ async def _rebuild_table(statement: Reindex, table_id: int, env: DdlEnvironment)
     return "REINDEX"
 
 
+def _warn_of_invalid(env: DdlEnvironment, table: Table, index: Index) -> None:
+    name = f"{env.catalog.schema_name(table.schema_id)}.{index.name}"
+    if Change.REWORDED_ERRORS in env.catalog.postgres.changes:
+        hint = "Use DROP INDEX or REINDEX INDEX."
+        env.notice("WARNING", "55000", f'skipping reindex of invalid index "{name}"', hint=hint)
+    else:
+        text = f'cannot reindex invalid index "{name}" concurrently, skipping'
+        env.notice("WARNING", "0A000", text)
+
+
 async def _rebuild(
     env: DdlEnvironment, table_id: int, oids: set[int], statement: Reindex, *, is_all: bool
 ) -> None:
@@ -306,8 +317,7 @@ async def _rebuild(
         return
     for index in [index for index in table.indexes if index.id in oids]:
         if statement.concurrently and is_all and index.state != "public" and not index.is_unbuilt:
-            text = f'cannot reindex invalid index "{index.name}" concurrently, skipping'
-            env.notice("WARNING", "55000", text)
+            _warn_of_invalid(env, table, index)
             continue
         if statement.concurrently and can_rebuild_online(table, index):
             env.later.steps.append(partial(rebuild_online, table_id, index.id))
