@@ -248,6 +248,7 @@ PAST_READERS: Final = Feature(22, "0.7.0")
 VERSIONED_CTIDS: Final = Feature(22, "0.7.0")
 """A ``ctid`` names a version of its row, and a row's stamp may have that version's serial."""
 CORRECTED_EXPRESSIONS: Final = Feature(22, "0.7.0")
-"""Inlined functions and anonymous rows have PostgreSQL's collations in stored keys."""
+"""Stored keys have PostgreSQL's collations of inlined functions and anonymous rows, its letters in
+trigrams, and its Turkish cases in regular expressions."""
 ORDERED_RAISE: Final = Feature(22, "0.7.0")
 """The log refuses a join or a catalog change that was checked before the version was raised."""

@@ -132,3 +132,34 @@ def test_a_database_and_its_copy_have_the_corrected_order(tmp_path: Path) -> Non
         connection.execute("CREATE DATABASE e TEMPLATE d")
         with psycopg.connect(node.dsn(), dbname="e") as inside:
             assert inside.execute("SELECT s FROM t ORDER BY s").fetchall() == [("z",), ("ཀ",)]
+
+
+def test_turkish_regular_expressions_pair_the_four_letters_i(tmp_path: Path) -> None:
+    """The answers are those of PostgreSQL 15 with glibc's tr_TR, which the corpus cannot use."""
+    capital, dotless = "\u0130", "\u0131"
+
+    def matches(connection: psycopg.Connection, clause: str) -> list[str]:
+        text = (
+            f"SELECT string_agg(c, '' ORDER BY c COLLATE \"C\") FROM unnest(%s::text[]) c"
+            f" WHERE c {clause} ~* %s"
+        )
+        letters = ["i", "I", capital, dotless]
+        patterns = (*letters, "[a-z]", "[^i]")
+        return [connection.execute(text, (letters, each)).fetchall()[0][0] for each in patterns]
+
+    dotted, plain = f"i{capital}", f"I{dotless}"
+    with running(tmp_path / "store") as node, node.connect() as session:
+        session.execute("CREATE COLLATION tr (locale = 'tr_TR.UTF-8'); CREATE EXTENSION pg_trgm")
+        assert matches(session, "COLLATE tr") == [dotted, plain, dotted, plain, dotted, plain]
+        with pytest.raises(psycopg.errors.FeatureNotSupported, match="back references"):
+            session.execute(r"SELECT 'iI' COLLATE tr ~* '(.)\1'")
+        session.execute(
+            "CREATE TABLE t (v text COLLATE tr);"
+            f"INSERT INTO t VALUES ('k{dotless}sa'), ('KISA'), ('kisa');"
+            "CREATE INDEX ON t USING gin (v gin_trgm_ops); SET enable_seqscan = off"
+        )
+        for test in ("ILIKE 'KISA'", f"ILIKE 'k{dotless}sa'", "~* 'KISA'"):
+            assert session.execute(f"SELECT count(*) FROM t WHERE v {test}").fetchall() == [(2,)]
+        session.execute("CREATE DATABASE turkish LOCALE 'tr_TR.UTF-8' TEMPLATE template0")
+        with node.connect(dbname="turkish") as inside:
+            assert matches(inside, "") == ["Ii", "Ii", dotted, plain, "Ii", capital + dotless]

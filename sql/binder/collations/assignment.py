@@ -42,7 +42,7 @@ from sql.errors import CollationMismatch
 from sql.functions.collated_fields import as_record
 from sql.functions.containers.carried_collations import carrying_row
 from sql.functions.registry import AggregateFunction, Cast, Function
-from sql.functions.texts.by_locale import extreme_by, operator_by
+from sql.functions.texts.by_locale import as_default, extreme_by, operator_by
 from sql.functions.texts.collated import (
     COMPARISON,
     C,
@@ -75,7 +75,7 @@ class _Pass:
     def __init__(self, state: BindState) -> None:
         self._state = state
         self._catalog = state.catalog
-        self._default = state.catalog.default_locale()
+        self._default = as_default(state.catalog.default_locale())
         self.outputs: dict[int, Derivation] = {}
         self._calls: set[int] = set()
         self._ctes: dict[int, tuple[Derivation, ...]] = {}

@@ -94,7 +94,7 @@ class Collation(SchemaObject, frozen=True, kw_only=True):
 
     def reference_in(self, order: str) -> str:
         """Return the long form of a reference, with an order that the collation has or had."""
-        _, case, is_deterministic = self.locale
+        case, is_deterministic = self.locale.case, self.locale.is_deterministic
         return f"{_MARK}{self.id}/{order}/{case}/{is_deterministic:d}"
 
 

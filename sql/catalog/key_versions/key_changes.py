@@ -25,6 +25,7 @@ from sql.catalog.key_orders import has_other_library, superseded_collation
 from sql.catalog.key_versions import changed_values
 from sql.catalog.key_versions.input_usage import computes_keys, computes_rows, usage_of
 from sql.catalog.key_versions.key_inputs import (
+    ANY_CASE,
     ARRAY_PARSER,
     ROW,
     UNCAST_LIST,
@@ -194,6 +195,16 @@ KEY_CHANGES: Final = (
         features.CORRECTED_EXPRESSIONS,
         "expression",
         functions=(ROW, UNCAST_LIST),
+        values=lambda _text: False,
+    ),
+    # Trigrams took some rare combining marks for letters, and others not, unlike the C library.
+    # Under its Turkish locales, a regular expression that ignored case confused the four i's.
+    KeyChange(
+        features.CORRECTED_EXPRESSIONS,
+        "letters",
+        functions=(ANY_CASE,),
+        operators=("~*", "!~*"),
+        modules=("pg_trgm",),
         values=lambda _text: False,
     ),
 )

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.ast.query import (
@@ -44,6 +45,9 @@ ROW: Final = "ROW"
 """Stands there if it makes a row."""
 UNCAST_LIST: Final = "IN"
 """Stands there if it may compare a ``real`` or a ``character`` with a list of another type."""
+ANY_CASE: Final = "ANY CASE"
+"""Stands there if a regular expression may ignore case by a flag or an embedded option."""
+_IGNORING_CASE: Final = re.compile(r"(?:\*\*\*:)?\(\?[a-z]*i|[a-z]*i[a-z]*\Z")
 _ARRAY_FUNCTIONS: Final = frozenset(
     (
         *("string_to_array", "regexp_split_to_array", "tsvector_to_array", "regexp_match"),
@@ -81,6 +85,7 @@ def inputs_of(table: Table, keys: tuple[IndexKey, ...], tree: Expression | None)
         functions={call.name[-1] for call in calls if not _is_by_position(call)}
         | {ARRAY_PARSER for node in nodes if _may_parse_array(table, node)}
         | {ROW for node in nodes if type(node) is RowConstructor}
+        | {ANY_CASE for node in nodes if _may_ignore_case(node)}
         | {UNCAST_LIST for node in nodes if _may_be_uncast_list(table, node)},
         operators={each.name for each in operators} | {n.kind for n in nodes if type(n) is Like},
         modules={key.chosen_class.module for key in keys if key.chosen_class},
@@ -94,6 +99,26 @@ def inputs_of(table: Table, keys: tuple[IndexKey, ...], tree: Expression | None)
         or any(key.chosen_class and key.chosen_class.class_id for key in keys)
         or any(_may_run_program(table, cast) for cast in casts),
     )
+
+
+def _may_ignore_case(node: Node) -> bool:
+    match node:
+        case FunctionCall(name=(*_, name)) if "icregex" in name:
+            return True
+        case FunctionCall(name=(*_, name)) if "regex" in name or name == "substring":
+            return not _is_by_position(node) and any(map(_may_be_case_option, node.args[1:]))
+        case BinaryOp(operator=OperatorName(name="~" | "!~")):
+            return _may_be_case_option(node.right)
+        case _:
+            return False
+
+
+def _may_be_case_option(argument: Node) -> bool:
+    while isinstance(argument, TypeCast):
+        argument = argument.operand
+    if isinstance(argument, StringLiteral):
+        return _IGNORING_CASE.match(argument.value) is not None
+    return not isinstance(argument, IntegerLiteral)
 
 
 def may_parse_array(table: Table, tree: Expression) -> bool:

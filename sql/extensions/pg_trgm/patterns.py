@@ -35,7 +35,12 @@ _MEMBERS: Final = re.compile(r"\\?(.)(?:-\\?(.))?", re.DOTALL)
 def like_query(pattern: str) -> TokenQuery:
     """Return what finds the texts that may be LIKE a pattern, in any case."""
     items = _LIKE_ITEM.finditer(pattern)
-    return _of_run([" ", *[fold(item[1]) if item[1] else _ANY for item in items], " "])
+    return _of_run([" ", *[_in_any_case(item[1]) if item[1] else _ANY for item in items], " "])
+
+
+def _in_any_case(char: str) -> str:
+    """Return the folded characters that one may match. In Turkish, ``I`` goes with dotless i."""
+    return "i\u0131" if char in "I\u0131" else fold(char)
 
 
 def regex_query(pattern: str, *, ignore_case: bool) -> TokenQuery:

@@ -13,15 +13,15 @@ from typing import Final
 
 from sql.types.characters import unicode
 
-_TURKISH: Final = "Ii\u0130\u0131"
-"""All match each other: PostgreSQL pairs them otherwise in a database's own locale."""
+_TURKISH: Final = {"i": "i\u0130", "I": "I\u0131"}
+"""The other two letters have these cases in every locale."""
 _ASCII_LETTERS: Final = ascii_uppercase + ascii_lowercase
 
 
 def cases_of(char: str, *, is_turkish: bool) -> str:
     """Return what a literal matches. One in title case does not match itself."""
     if is_turkish and char in _TURKISH:
-        return _TURKISH
+        return _TURKISH[char]
     return "".join(sorted({unicode.lower(char), unicode.upper(char)}))
 
 

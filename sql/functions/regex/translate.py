@@ -90,7 +90,7 @@ class UnicodePattern(str):
 
 
 class TurkishPattern(str):
-    """The like under the C library's Turkish or Azerbaijani."""
+    """The like under the C library's Turkish or Azerbaijani, unless that is the database's."""
 
     __slots__ = ()
 
@@ -483,6 +483,11 @@ class _Translator:
                 # A group that is still open has no branches yet.
                 if group is None or not group.branches or self._in_constraint:
                     raise regex_error("invalid backreference number")
+                if self._flags.spells_cases and self._flags.is_turkish:
+                    raise FeatureNotSupported(
+                        "back references that ignore case are not supported under this collation",
+                        hint="Apply lower() to the text, and match with regard to case.",
+                    )
                 self._at = reference.end()
                 opening = "(?i:" if self._flags.spells_cases else "(?:"
                 self._out.append(Piece(f"{opening}\\{number})", referred=group))

@@ -56,6 +56,12 @@ _PATTERNS: Final[dict[str, type[str]]] = {
 }
 
 
+def as_default(locale: Locale) -> Locale:
+    """Return what a locale does as a database's default."""
+    is_turkish = _PATTERNS.get(locale.case) is TurkishPattern
+    return locale._replace(is_of_database=True) if is_turkish else locale
+
+
 def comparison_of(function: Function) -> str:
     """Return the operator's symbol for a function that is called by its name: ``texteq``."""
     match = _COMPARING.fullmatch(function.name)
@@ -142,7 +148,7 @@ def function_under(function: Function, locale: Locale) -> Function:
         return under_c(function)
     if implementation is None and locale.case != SIMPLE:
         implementation = _by_case(function, locale.case)
-    if implementation is None and locale.case in _PATTERNS:
+    if implementation is None and locale.case in _PATTERNS and not locale.is_of_database:
         implementation = with_pattern_as(function, _PATTERNS[locale.case])
     if implementation is None and not locale.case.startswith(SIMPLE):
         implementation = with_pattern_as(function, IcuPattern)

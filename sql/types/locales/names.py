@@ -29,6 +29,8 @@ class Locale(NamedTuple):
     order: str = ""
     case: str = SIMPLE
     is_deterministic: bool = True
+    is_of_database: bool = False
+    """Set for a database's Turkish locale, in which regular expressions keep ASCII's cases."""
 
 
 PLAIN: Final = Locale()

@@ -83,6 +83,27 @@ def test_version_14_may_have_split_words_otherwise(user, definition, is_outdated
     assert user.run(OUTDATED) == []
 
 
+@pytest.mark.parametrize(
+    ("definition", "is_outdated"),
+    [
+        ("USING gin (s gin_trgm_ops)", True),
+        ("(s) WHERE s ~* 'i'", True),
+        ("(s) WHERE s !~ '(?i)x'", True),
+        ("(s) WHERE 'x' ~ s", True),
+        ("(regexp_replace(s, 'x', '', 'gi'))", True),
+        ("(regexp_replace(s, '\\D', '', 'g'), substring(s, 1, 2)) WHERE s ~ '^x'", False),
+    ],
+)
+def test_version_21_had_other_letters_and_turkish_cases(user, definition, is_outdated) -> None:
+    hold(user, 21)
+    user.run(f"""DROP TABLE t; CREATE EXTENSION pg_trgm; CREATE TABLE w (s text);
+        CREATE INDEX earlier ON w {definition}""")
+    hold(user, KEY_VERSION)
+    assert user.run(OUTDATED) == [("earlier",)] * is_outdated
+    begin_renewal(user)
+    assert user.run(OUTDATED) == []
+
+
 @pytest.mark.quick_sample(8)
 @pytest.mark.parametrize(
     ("definition", "is_outdated"),
