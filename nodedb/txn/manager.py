@@ -151,6 +151,7 @@ class TransactionManager:
         "shown_timestamp",
         "spill",
         "statement_store",
+        "storage_since",
         "table_locks",
         "timers",
         "timestamps",
@@ -171,6 +172,7 @@ class TransactionManager:
         memory: NodeMemory = UNLIMITED,
         spill: SpillSpace = IN_MEMORY,
         outcome_of: Callable[[int], str] | None = None,
+        storage_since: Callable[[int], int] = lambda _storage_id: 0,
     ) -> None:
         """Take over a group that has been started. Tests of the anomaly checkers pass ``checks``.
 
@@ -178,6 +180,8 @@ class TransactionManager:
         """
         self.group = group
         self.spill = spill
+        self.storage_since = storage_since
+        """Returns when a storage took its rows over from another one, or 0."""
         self.locks = LockTable(spill)
         self.disposal = Disposal(timers)
         self.locks.run_later = group.row_cache.run_later = self.disposal.add

@@ -176,10 +176,14 @@ def test_a_ctid_from_before_rows_were_copied_fails(cluster, change):
             "SELECT count(*) FROM t WHERE ctid IN (TABLE kept)": (1, 0),
             "SELECT count(*) FROM t WHERE ctid = (TABLE kept)": (1, 0),
             "SELECT count(*) FROM t WHERE ctid::text = (TABLE kept)::text": (1, 0),
+            "SELECT count(*) FROM t WHERE ctid::text IN (SELECT place::varchar FROM kept)": (1, 0),
+            "SELECT count(*) FROM t, kept WHERE t.ctid = coalesce(place, t.ctid)": (1, 0),
+            "SELECT count(DISTINCT place) FROM (TABLE kept UNION ALL SELECT ctid FROM t) s": (2, 3),
             "SELECT count(*) FROM t WHERE ctid = ANY (ARRAY(TABLE kept))": (1, 0),
             "SELECT count(*) FROM t LEFT JOIN kept ON t.ctid = place WHERE place IS NULL": (1, 2),
             "SELECT count(*) FROM (SELECT ctid FROM t EXCEPT TABLE kept) s": (1, 2),
         }
+        query(cluster.nodes[0], "CREATE TABLE IF NOT EXISTS elsewhere ()")
         for text in found:
             with pytest.raises(psycopg.errors.SerializationFailure, match="rows have moved"):
                 connection.execute(f"BEGIN; {text}")
@@ -189,6 +193,8 @@ def test_a_ctid_from_before_rows_were_copied_fails(cluster, change):
             for text, counts in found.items():
                 assert connection.execute(text).fetchone() == (counts[step],), text
             connection.execute("UPDATE t SET n = 1")
+        move_homes(cluster.nodes[0], "nodedb")  # A move of other rows casts no doubt on these.
+        assert connection.execute("DELETE FROM t WHERE ctid IN (TABLE kept)").rowcount == 0
 
 
 def test_a_copy_of_a_template_has_homes_of_its_own(cluster):

@@ -135,6 +135,27 @@ def test_a_purge_in_two_transactions_keeps_a_renewed_row(node: NodeProcess) -> N
         assert purger.execute(purge, (places,)).fetchall() == [(2,)]
 
 
+@pytest.mark.parametrize(
+    ("key", "change", "sqlstate"),
+    [
+        ("", "ALTER TABLE changed ADD PRIMARY KEY (id)", "55000"),
+        ("PRIMARY KEY", "ALTER TABLE changed DROP CONSTRAINT changed_pkey", "55000"),
+        ("PRIMARY KEY", "CREATE TABLE heir () INHERITS (changed)", "55000"),
+        ("PRIMARY KEY", "ALTER TABLE changed SET (distribution = 'hash')", "40001"),
+    ],
+)
+def test_a_purge_by_ctids_from_before_a_new_layout_fails(
+    node: NodeProcess, key: str, change: str, sqlstate: str
+) -> None:
+    query(node, "DROP TABLE IF EXISTS changed, keepers CASCADE")
+    query(node, f"CREATE TABLE changed (id bigint {key}); INSERT INTO changed VALUES (1), (2)")
+    query(node, "CREATE TABLE keepers AS SELECT ctid AS place FROM changed WHERE id = 1")
+    query(node, change)
+    with pytest.raises(psycopg.Error) as raised:
+        query(node, "DELETE FROM changed WHERE ctid NOT IN (TABLE keepers)")
+    assert raised.value.sqlstate == sqlstate
+
+
 def test_who_has_waited_for_a_row_gets_its_new_ctid(node: NodeProcess) -> None:
     make_counter(node)
     read = "SELECT ctid::text FROM counter"
@@ -192,8 +213,10 @@ def test_a_view_does_not_give_a_hidden_key_away(node: NodeProcess) -> None:
             CREATE VIEW listed AS SELECT ctid AS place, name FROM person;
             GRANT SELECT ON listed TO viewer; SET ROLE viewer""")
         assert one(connection, "SELECT name FROM listed") == (None,)
-        with pytest.raises(psycopg.errors.InsufficientPrivilege):
-            connection.execute("SELECT place FROM listed")
+        guess = "SELECT count(*) FROM (SELECT place FROM listed INTERSECT SELECT '(0,1)') s"
+        for text in ("SELECT place FROM listed", guess):
+            with pytest.raises(psycopg.errors.InsufficientPrivilege), connection.transaction():
+                connection.execute(text)
         connection.rollback()
 
 

@@ -135,6 +135,7 @@ class NodeData:
             spill=SpillSpace(files, memory.limit_bytes, memory.has_room),
             snapshot_age_seconds_max=node_setting(config.variables, "max_snapshot_age") / 1000,
             outcome_of=None if started is None else self.metadata.refusal,
+            storage_since=lambda storage_id: self.metadata.changed.storage_since(storage_id),  # noqa: PLW0108
         )
         self.transactions.scheduler.meter.cpu_clock = thread_seconds
         preemption.sample_for(self.transactions.scheduler, ENTRANCES)

@@ -13,14 +13,12 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 
     from cluster.metadata.state import ClusterState
-    from nodedb.kv.metadata.changed import ChangeTimes
 
 
 class ClusterSource(Protocol):
     """Has the metadata group's newest state; a snapshot replaces it by another object."""
 
     cluster: ClusterState
-    changed: ChangeTimes
 
 
 class Routing:
@@ -120,9 +118,10 @@ class Routing:
         moved = self._metadata.cluster.moved
         return max((each.until for each in moved if each.vshard in vshards), default=0)
 
-    def copied_until(self, storage_id: int) -> int:
-        """Return the timestamp up to which a move or a rewrite may have copied a storage's rows."""
-        return max(self.last_cutover, self._metadata.changed.storage_since(storage_id))
+    def arrival_of(self, vshard: int) -> int:
+        """Return the timestamp of a vshard's newest move, or 0."""
+        moved = self._moved.get(vshard) if self.last_cutover else None
+        return moved[-1][0] if moved else 0
 
     def group_of(self, key: bytes, vshard: int, timestamp: int = TIMESTAMP_MAX) -> int:
         """Return the group that has a key, or had it at a timestamp."""

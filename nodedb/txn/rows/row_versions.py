@@ -23,6 +23,7 @@ from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD, VSHARD
 from nodedb.txn.buffer.write_buffer import COMMAND_MAX, COMMAND_STEP
 from nodedb.txn.encoding.table_codec import codec_of, identity_codec
 from nodedb.txn.rows.row_ids import fetch_rowids
+from nodedb.txn.rows.writes.row_locks import renewal_key
 from sql.errors import FeatureNotSupported, SqlError
 
 if TYPE_CHECKING:
@@ -74,8 +75,6 @@ class RowVersions:
 
     __slots__ = ("_store",)
 
-    is_clustered = False
-
     def __init__(self, store: RowView) -> None:
         self._store = store
 
@@ -125,7 +124,7 @@ class RowVersions:
         if when == "newest":
             timestamp, payload = locker.latest.newest_version(key)
             return (None, None) if payload is None else xmin_and_serial(timestamp, payload)
-        if when == "locked" and locker.renewed and (renewed := locker.renewed.get(key)):
+        if when != "read" and (renewed := self._renewal(key, when)):
             return renewed
         return await self._committed(table, clustering, key) or (None, None)
 
@@ -136,10 +135,13 @@ class RowVersions:
     async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Values]]]) -> None:
         """Get ready for calls of ``xmin`` on the rows with some clustering keys."""
 
-    def is_renewed(self, table: Table, clustering: Values) -> bool:
-        """Tell whether a lock has returned a newer version of a row than the statement has read."""
+    def _renewal(self, key: bytes, when: Moment) -> tuple[int | None, ...] | None:
         renewed = self._store.locker.renewed
-        return bool(renewed and renewed.get(codec_of(table).rows.key(clustering)))
+        return renewed.get(renewal_key(key, is_for_write=when == "changed")) if renewed else None
+
+    def is_renewed(self, table: Table, clustering: Values, when: Moment) -> bool:
+        """Tell whether a lock has returned a newer version of a row than the statement has read."""
+        return self._renewal(codec_of(table).rows.key(clustering), when) is not None
 
     async def written_at(self, table: Table, clustering: Values) -> tuple[int, int]:
         """Return the commit timestamp of the version read, and the command if it is our own.
@@ -163,10 +165,14 @@ class RowVersions:
         if transaction.stamps_serials is not None:
             transaction.stamps_rows = transaction.stamps_serials = True
 
-    def copied_until(self, table: Table) -> int:
-        """Return the timestamp up to which a version may be a copy that the cluster has made."""
-        del table
-        return 0
+    def has_copies(self, table: Table) -> bool:
+        """Tell whether ``copied_until`` may be above 0 for a row of a table."""
+        return self._store.manager.storage_since(table.storage_id) > 0
+
+    def copied_until(self, table: Table, clustering: Values) -> int:
+        """Return the timestamp up to which a row's version may be a copy of an older one."""
+        del clustering
+        return self._store.manager.storage_since(table.storage_id)
 
     def new_map(self) -> SpillingMap[bytes]:
         """Return a map for the statement, which may spill to disk."""
@@ -205,15 +211,19 @@ class RoutedRowVersions(RowVersions):
 
     __slots__ = ("_routed",)
 
-    is_clustered = True
-
     def __init__(self, store: RowView, routed: RoutedKeys) -> None:
         super().__init__(store)
         self._routed = routed
 
-    def copied_until(self, table: Table) -> int:
-        """Ask the routing table."""
-        return self._routed.router.routing.copied_until(table.storage_id)
+    def has_copies(self, table: Table) -> bool:
+        """Count the moves too."""
+        return self._routed.router.routing.last_cutover > 0 or super().has_copies(table)
+
+    def copied_until(self, table: Table, clustering: Values) -> int:
+        """Count the moves of the row's vshard too."""
+        vshard = self._routed.row_place(codec_of(table), clustering)[1]
+        arrived = self._routed.router.routing.arrival_of(vshard)
+        return max(arrived, super().copied_until(table, clustering))
 
     async def _committed(self, table: Table, clustering: Values, key: bytes) -> Version | None:
         routed = self._routed

@@ -13,8 +13,7 @@ from sql.binder import bound as b
 from sql.binder.system_values import ordering
 from sql.binder.system_values.marks import Mark, merged, of_row
 from sql.binder.system_values.refusals import refused
-from sql.binder.system_values.sources import given, given_rows, read_column
-from sql.binder.system_values.sources import of_row as call_on_row
+from sql.binder.system_values.sources import given, given_rows, is_unrenewed, read_column
 from sql.binder.tree import walk
 from sql.catalog.base import FIRST_USER_ID
 from sql.functions.columns import system_columns as calls
@@ -152,7 +151,8 @@ def _equated(
     flow: ValueFlow, left: b.BoundExpr, right: b.BoundExpr
 ) -> tuple[b.BoundExpr, b.BoundExpr]:
     """Return the operands of a test for equality."""
-    return given(flow, left, flow.mark(right)), given(flow, right, flow.mark(left))
+    first, second = given(flow, left, flow.mark(right)), given(flow, right, flow.mark(left))
+    return flow.bare(first), flow.bare(second)
 
 
 def _of_versions(
@@ -172,9 +172,9 @@ def _of_versions(
             unchanged += _only_with_zero(pair, marks)
         if not all(each and each.sources for each in marks):
             flow.found.probed |= mark.sources
-        locked = [s for m in filter(None, marks) for s in m.sources if s.scan in flow.facts.locked]
-        if len(locked) == 1 and locked[0] in mark.direct and locked[0].scan is not None:
-            unchanged.append(call_on_row(calls.IS_UNRENEWED, locked[0].scan))
+        tests = (is_unrenewed(flow, each) for own in filter(None, marks) for each in own.direct)
+        if len(locked := list(filter(None, tests))) == 1:  # Two may have changed together.
+            unchanged += locked
     if not unchanged:
         return test
     tests = (b.BooleanTestExpr(each, "false", is_equal, BOOL) for each in unchanged)
@@ -265,7 +265,11 @@ def _case(flow: ValueFlow, node: b.CaseExpr) -> Any:
     flow.operands.append(None if node.operand is None else flow.mark(flow.visit(node.operand)))
     node = flow.below(node)
     flow.operands.pop()
-    return flow.marked(node, flow.any_mark((*(value for _, value in node.whens), node.default)))
+    mark = flow.any_mark((*(value for _, value in node.whens), node.default))
+    if mark is not None:
+        whens = tuple((test, given(flow, value, mark)) for test, value in node.whens)
+        node = replace(node, whens=whens, default=node.default and given(flow, node.default, mark))
+    return flow.marked(node, mark)
 
 
 def _null_if(flow: ValueFlow, node: b.NullIfExpr) -> Any:
@@ -283,7 +287,10 @@ def _passing(field: str) -> Callable[[ValueFlow, Any], Any]:
     def rule(flow: ValueFlow, node: Any) -> Any:
         node = flow.below(node)
         values = getattr(node, field)
-        return flow.marked(node, flow.any_mark(values if type(values) is tuple else (values,)))
+        mark = flow.any_mark(values if type(values) is tuple else (values,))
+        if mark is not None and type(values) is tuple:
+            node = replace(node, **{field: tuple(given(flow, each, mark) for each in values)})
+        return flow.marked(node, mark)
 
     return rule
 

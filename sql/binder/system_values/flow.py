@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
     from sql.binder.state import BindState
     from sql.binder.system_values.marks import CtidSource, Mark
+    from sql.functions.columns.system_columns import Moment
 
 _CHANGES: Final = (b.UpdatePlan, b.DeletePlan, b.MergePlan)
 
@@ -31,17 +32,17 @@ class PlanFacts:
     def __init__(self, plan: object) -> None:
         self.scans: dict[int, b.Scan] = {}
         """By the ids of their columns."""
-        self.locked: set[b.Scan] = set()
-        """The scans whose rows are checked again after a wait."""
+        self.locked: dict[b.Scan, Moment] = {}
+        """The scans whose rows are checked again after a wait, and whose lock that is."""
         self.definitions: dict[int, b.CteDefinition] = {}
         self._copies: dict[int, list[b.OutputColumn]] = {}
         for node in walk(plan):
             if isinstance(node, b.TableScan | b.HierarchyScan):
                 self.scans.update((column.id, node) for column in node.columns)
             elif isinstance(node, _CHANGES):
-                self.locked.add(node.scan)
+                self.locked[node.scan] = "changed"
             elif type(node) is b.LockPlan:
-                self.locked.update(lock.scan for lock in node.locks)
+                self.locked.update((lock.scan, "locked") for lock in node.locks)
             elif type(node) is b.CteDefinition:
                 self.definitions[node.cte_id] = node
             elif type(node) is b.ProjectPlan:

@@ -15,7 +15,7 @@ from sql.binder import bound as b
 from sql.binder.state import var_of
 from sql.binder.system_values.flow import is_correlated
 from sql.binder.system_values.key_lookups import ordered_key
-from sql.binder.system_values.sources import of_row, root_of, tables_of
+from sql.binder.system_values.sources import is_unrenewed, root_of, tables_of
 from sql.catalog.keys import has_rowid, row_identity
 from sql.functions.columns import system_columns as calls
 from sql.functions.columns import write_order
@@ -114,8 +114,8 @@ def _rechecked_rank(flow: ValueFlow, ctid: b.BoundExpr, both: Mark) -> b.BoundEx
     assert own is not None
     rank = _rank(flow, ctid, both)
     for source in own.direct:
-        if source.scan is not None and source.scan in flow.facts.locked:
-            test = b.BoolExpr("not", (of_row(calls.IS_UNRENEWED, source.scan),), BOOL)
+        if (unchanged := is_unrenewed(flow, source)) is not None:
+            test = b.BoolExpr("not", (unchanged,), BOOL)
             rank = b.CaseExpr(None, ((test, b.Const(write_order.LAST_RANK, BYTEA)),), rank, BYTEA)
     return rank
 

@@ -108,9 +108,8 @@ def _set_operation(flow: ValueFlow, node: b.SetOperationPlan) -> Any:
     _copy(flow, node.columns, node.left, node.right)
     left, right = node.left, node.right
     for first, second in zip(left.columns, right.columns, strict=False):
-        if node.operator != "union" or not node.all:
-            left = given_rows(flow, left, var_of(first), flow.found.columns.get(second.id))
-            right = given_rows(flow, right, var_of(second), flow.found.columns.get(first.id))
+        left = given_rows(flow, left, var_of(first), flow.found.columns.get(second.id))
+        right = given_rows(flow, right, var_of(second), flow.found.columns.get(first.id))
     return replace(node, left=left, right=right)
 
 

@@ -31,6 +31,12 @@ def of_row(function: Function, scan: b.Scan) -> b.CallExpr:
     return of_scan(function, scan, POLICY_ROW, "ctid", NO_SPAN)
 
 
+def is_unrenewed(flow: ValueFlow, source: CtidSource) -> b.CallExpr | None:
+    """Return the test that a source's row has not changed during a wait, if it is locked."""
+    when = source.scan and flow.facts.locked.get(source.scan)
+    return of_row(calls.IS_UNRENEWED[when], source.scan) if source.scan and when else None
+
+
 def root_of(source: CtidSource) -> b.Const:
     """Return the argument that names a source's hierarchy."""
     return b.Const(source.root_id, OID)
@@ -57,9 +63,8 @@ def read_column(flow: ValueFlow, call: b.CallExpr) -> b.BoundExpr | None:
     if function in (calls.XMAX, calls.COMMAND):
         is_cmax = type(last) is b.ColumnVar and last.name == "cmax"
         return flow.wrapping(refused(call, "cmax" if is_cmax else function.name, "reading"), call)
-    if function is calls.XMIN and scan in flow.facts.locked:
-        assert scan is not None
-        call = replace(call, function=of_row(calls.LOCKED_XMIN, scan).function)
+    if function is calls.XMIN and scan is not None and (when := flow.facts.locked.get(scan)):
+        call = replace(call, function=of_row(calls.LOCKED_XMIN[when], scan).function)
     found: b.BoundExpr = flow.marked(call, Mark("xmin"))
     return found
 
@@ -84,8 +89,8 @@ def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr
         last = call.args[-1]
         assert type(last) is b.ColumnVar
         address = of_scan(calls.ADDRESS, scan, last.qualifier, "ctid", call.span)
-    if scan in flow.facts.locked:
-        value = replace(call, function=calls.in_form_of(call.function, calls.LOCKED_CTID))
+        if when := flow.facts.locked.get(scan):
+            value = replace(call, function=of_row(calls.LOCKED_CTID[when], scan).function)
     if source in known.sought:
         copy = b.CallExpr(calls.in_form_of(call.function, calls.MAY_BE_COPY), call.args, BOOL)
         value = b.CallExpr(shown_ctids.SOUGHT, (root_of(source), value, copy), TID)
@@ -103,18 +108,23 @@ def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr
 
 def _sought_roots(flow: ValueFlow, value: b.BoundExpr, other: Mark | None) -> list[b.Const]:
     """Return the hierarchies whose ctids a tid from outside the statement is compared with."""
-    is_outside = flow.mark(value) is None and value.type in shown_ctids.GIVEN
-    if other is None or other.is_packed or not is_outside:
+    if other is None or other.is_packed or flow.mark(value) is not None:
         return []
+    element = (value.type.base.element or value.type).base
+    if element is not TID and element.category != "S":
+        return []
+    flow.found.probed |= other.sources
     flow.found.sought |= other.sources
     return [b.Const(each, OID) for each in sorted({each.root_id for each in other.sources})]
 
 
 def given(flow: ValueFlow, value: b.BoundExpr, other: Mark | None) -> b.BoundExpr:
-    """Return an operand of a test for equality, whose other operand has the mark ``other``."""
+    """Return a value that is compared with, or stands beside, one with the mark ``other``."""
     for root in _sought_roots(flow, value, other):
-        value = b.CallExpr(shown_ctids.GIVEN[value.type], (root, value), value.type)
-    return flow.bare(value)
+        value = b.CallExpr(
+            shown_ctids.giving(value.type), (root, value), value.type, typmod=value.typmod
+        )
+    return value
 
 
 def given_rows(

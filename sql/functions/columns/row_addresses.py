@@ -34,7 +34,7 @@ _END_BLOCK: Final = (1 << 31) - 1
 _OFFSETS: Final = (1 << 15) - 1
 _BEFORE_ROWS: Final = (0, 1)
 _FIRST_PLACE: Final = 1 << 33
-"""Release 0.6.0 gave its ctids the places below this one, so those are not taken for other rows."""
+"""Most ctids of release 0.6.0 have places below this one, and so are not taken for other rows."""
 _SERIAL_BITS: Final = 32
 _WIDE_BITS: Final = 64
 _WIDE_MARK: Final = 0xC71D

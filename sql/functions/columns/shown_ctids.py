@@ -1,8 +1,9 @@
 """What happens when a ``ctid`` leaves its statement, and when it comes back (ADR 0189).
 
-A move or a change of distribution copies rows, and the copies have other serials. An older ``ctid``
-would then silently miss a row that nobody has updated. So a statement notes the ctids that it is
-given and those of the rows that may be copies, and fails if two of them differ only in the serial.
+A move or a rewrite copies rows, and the copies have other serials. An older ``ctid`` would then
+silently miss a row that nobody has updated. So a statement notes the ctids that it is given and
+those of the rows that may be copies, and fails if two of them differ only in the serial. It also
+fails for a ``ctid`` whose number fits no key, as after ADD PRIMARY KEY.
 """
 
 from __future__ import annotations
@@ -11,24 +12,32 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final, cast
 
 from sql.catalog.descriptor import Table, View
-from sql.errors import InsufficientPrivilege, InvalidTextRepresentation, SerializationFailure
-from sql.functions.columns.row_addresses import address_of, number_at
-from sql.functions.columns.system_columns import map_key, row_facts, stable_function
+from sql.catalog.inheritance.hierarchy import Hierarchy
+from sql.errors import (
+    InsufficientPrivilege,
+    InvalidTextRepresentation,
+    ObjectNotInPrerequisiteState,
+    SerializationFailure,
+)
+from sql.functions.columns.row_addresses import address_of, number_at, number_near
+from sql.functions.columns.system_columns import identity_at, map_key, row_facts, stable_function
 from sql.types.array import ArrayValue
-from sql.types.catalog import BOOL, TEXT, TID
-from sql.types.scalar_text import tid_in
+from sql.types.catalog import BOOL, TID
+from sql.types.scalar_text import tid_in, tid_out
+from sql.types.weak_cache import weak_cache
 
 if TYPE_CHECKING:
     from sql.functions.columns.row_addresses import Tid
     from sql.functions.columns.system_columns import RowMap
     from sql.functions.context import ExecutionContext
     from sql.functions.registry import Function
-    from sql.types.base import Datum
+    from sql.types.base import Datum, SqlType
 
 Places = frozenset[tuple[int, int]]
 """The (relation id, position) of the columns of tables and views that show one column of a key."""
 _GIVEN: Final = b"g"
 _COPY: Final = b"c"
+_SELECT_AGAIN: Final = "Select the ctid again, or name the row by its key."
 
 
 async def _shown(context: ExecutionContext, ctid: Tid) -> Tid:
@@ -36,20 +45,48 @@ async def _shown(context: ExecutionContext, ctid: Tid) -> Tid:
     return ctid
 
 
+def _members(context: ExecutionContext, root_id: int) -> tuple[list[Table], bool]:
+    """Return the tables of a hierarchy, and whether some of their rows may be copies."""
+    if (found := context.cache.get((_members, root_id))) is None:
+        snapshot = context.catalog.snapshot
+        root = snapshot.table(root_id)
+        assert root is not None
+        members = list(Hierarchy(snapshot, root).members)
+        found = members, any(map(row_facts(context).has_copies, members))
+        context.cache[_members, root_id] = found
+    return cast("tuple[list[Table], bool]", found)
+
+
 def _note(context: ExecutionContext, root_id: int, ctid: Tid, side: bytes, other: bytes) -> None:
-    """Remember a ctid on one side of a comparison, and look for its row on the other."""
-    if (number := number_at(ctid)) is None or not row_facts(context).is_clustered:
-        return
+    """Remember a row's ctid on one side of a comparison, and look for its row on the other."""
     if (found := context.cache.get(_note)) is None:
         found = context.cache[_note] = row_facts(context).new_map()
     notes = cast("RowMap", found)
-    key, value = map_key(root_id, address_of(number)), map_key(0, ctid)
+    key, value = map_key(root_id, address_of(number_near(ctid))), map_key(0, ctid)
     if notes.get(key + other) not in (None, value):
         raise SerializationFailure(
             "could not compare the ctid of a row, because rows have moved since it was read",
-            hint="Select the ctid again, or name the row by its key.",
+            hint=_SELECT_AGAIN,
         )
     notes.put(key + side, value, len(key) + len(value))
+
+
+def _check_given(context: ExecutionContext, root_id: int, tid: Tid) -> None:
+    members, has_copies = _members(context, root_id)
+    if (number := number_at(tid)) is None or not members:
+        return
+    fitting = next((each for each in members if identity_at(context, each.id, number)), None)
+    if fitting is None:
+        raise ObjectNotInPrerequisiteState(
+            f'ctid {tid_out(tid)} fits no key of table "{members[0].name}"',
+            detail="It is of another table, or from before a change of the key or of inheritance.",
+            hint=_SELECT_AGAIN,
+        )
+    if fitting is not members[0]:  # The next value is probably of the same member.
+        members.remove(fitting)
+        members.insert(0, fitting)
+    if has_copies:
+        _note(context, root_id, tid, _GIVEN, _COPY)
 
 
 async def _given(context: ExecutionContext, root_id: int, value: Datum) -> Datum:
@@ -59,9 +96,9 @@ async def _given(context: ExecutionContext, root_id: int, value: Datum) -> Datum
     for each in value.elements if type(value) is ArrayValue else (value,):
         if type(each) is str:
             with suppress(InvalidTextRepresentation):  # Such a text equals no ctid.
-                _note(context, root_id, tid_in(each), _GIVEN, _COPY)
+                _check_given(context, root_id, tid_in(each))
         elif each is not None:
-            _note(context, root_id, each, _GIVEN, _COPY)
+            _check_given(context, root_id, each)
     return value
 
 
@@ -74,6 +111,12 @@ async def _sought(context: ExecutionContext, root_id: int, ctid: Tid, may_be_cop
     if may_be_copy:
         _note(context, root_id, ctid, _COPY, _GIVEN)
     return ctid
+
+
+@weak_cache
+def giving(sql_type: SqlType) -> Function:
+    """Return ``f(root table id, value)``, which checks and returns a tid, its text or an array."""
+    return stable_function("given", sql_type, _given)
 
 
 def membership() -> Function:
@@ -90,14 +133,8 @@ def membership() -> Function:
 
 SHOWN: Final = stable_function("ctid", TID, _shown)
 """``f(ctid)`` returns the ctid, and ensures that it will still name its row after the commit."""
-GIVEN: Final = {
-    each: stable_function("given", each, _given)
-    for each in (TID, TID.array, TEXT, TEXT.array)
-    if each
-}
-"""``f(root table id, value)`` returns what is compared with ctids: a tid, its text or an array."""
 IS_GIVEN: Final = stable_function("is_given", BOOL, _is_given, strict=False)
-"""The same as a condition that all rows pass."""
+"""The same as ``giving``, as a condition that all rows pass."""
 SOUGHT: Final = stable_function("ctid", TID, _sought)
 """``f(root table id, ctid, may_be_copy)`` returns a ctid that is compared with such values."""
 

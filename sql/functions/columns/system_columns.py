@@ -11,7 +11,7 @@ from __future__ import annotations
 
 import operator
 from functools import cache, partial
-from typing import TYPE_CHECKING, Any, Final, Literal, Protocol, cast
+from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, cast
 from zlib import crc32
 
 from sql.catalog.inheritance.hierarchy import Hierarchy, ancestor_ids
@@ -32,8 +32,12 @@ if TYPE_CHECKING:
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, Row, SqlType
 
-Moment = Literal["read", "locked", "newest"]
-"""A row's version: the one read, the one that a lock has returned for it, or the last one."""
+Moment = Literal["read", "locked", "changed", "newest"]
+"""A row's version: the one read, the one that FOR UPDATE has locked in its place, the one that an
+UPDATE or a DELETE has, or the last one."""
+_AFTER_LOCKS: Final[tuple[Moment, ...]] = ("locked", "changed")
+_FIRST_ROW_ID: Final = 1 << 64
+"""Row ids are numbered from here, so that they are not taken for a key that has replaced them."""
 _MEMBER_BYTES: Final = 4
 _ZONE_COUNT: Final = 4093
 """The members of a hierarchy append different numbers to their integer keys."""
@@ -62,9 +66,6 @@ class RowMap(Protocol):
 class RowFacts(Protocol):
     """What a statement's store knows of rows besides their values."""
 
-    is_clustered: bool
-    """Whether rows may be copied without anybody's asking."""
-
     def shown_xid(self) -> int:
         """Return the transaction's xid as the monitoring views show it, without assigning one."""
 
@@ -80,7 +81,7 @@ class RowFacts(Protocol):
     async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Row]]]) -> None:
         """Get ready for ``xmin`` and ``serial`` of many rows."""
 
-    def is_renewed(self, table: Table, clustering: Row) -> bool:
+    def is_renewed(self, table: Table, clustering: Row, when: Moment) -> bool:
         """Tell whether a lock has returned a newer version of a row than the statement has read."""
 
     async def written_at(self, table: Table, clustering: Row) -> tuple[int, int]:
@@ -89,8 +90,11 @@ class RowFacts(Protocol):
     def note_shown_ctid(self) -> None:
         """Note that a ctid leaves the statement."""
 
-    def copied_until(self, table: Table) -> int:
-        """Return the timestamp up to which a version may be a copy that the cluster has made."""
+    def has_copies(self, table: Table) -> bool:
+        """Tell whether ``copied_until`` may be above 0 for a row of a table."""
+
+    def copied_until(self, table: Table, clustering: Row) -> int:
+        """Return the timestamp up to which a row's version may be a copy of an older one."""
 
     def new_map(self) -> RowMap:
         """Return a map for the statement."""
@@ -180,26 +184,38 @@ def _zone_numbers(context: ExecutionContext, top: Table) -> dict[int, int]:
     return cast("dict[int, int]", found)
 
 
-def _zone(context: ExecutionContext, table: Table) -> int | None:
-    top = _lender(context, table)
-    if has_rowid(top) or not (top.parent_ids or top.inheritor_ids):
-        return None  # Row ids differ among all tables.
+class _Numbering(NamedTuple):
+    """An integer key of so many ``bits`` has the number ``(key << shift) + start``."""
+
+    table: Table
+    bits: int = 0
+    shift: int = 0
+    start: int = 0
+
+    def key_near(self, number: int) -> int:
+        """Return the key that has a number, or else one beside it."""
+        limit = 1 << self.bits - 1
+        return max(-limit, min(number - self.start >> self.shift, limit - 1))
+
+
+def _new_numbering(context: ExecutionContext, table: Table) -> _Numbering:
+    key_type, top = integer_key(table), _lender(context, table)
+    if key_type is None:
+        return _Numbering(table)
+    bits = _BITS[key_type]
+    if has_rowid(top):
+        return _Numbering(table, bits, 0, _FIRST_ROW_ID)  # Row ids differ among all tables.
     if not top.parent_ids:
-        return 0
-    return _zone_numbers(context, top).get(top.id, 1 + top.id % _ZONE_COUNT)
+        return _Numbering(table, bits, _ZONE_BITS if top.inheritor_ids else 0)
+    zone = _zone_numbers(context, top).get(top.id, 1 + top.id % _ZONE_COUNT)
+    return _Numbering(table, bits, _ZONE_BITS, zone)
 
 
-def _numbering(context: ExecutionContext, table_id: int) -> tuple[Table, int, int | None]:
-    """Return a table, the bits of its key if that is one integer, and what it appends to that."""
-    found = context.cache.get((_numbering, table_id))
-    if found is None:
-        table = _table(context, table_id)
-        key_type = integer_key(table)
-        found = table, 0, None
-        if key_type is not None:
-            found = table, _BITS[key_type], _zone(context, table)
+def _numbering(context: ExecutionContext, table_id: int) -> _Numbering:
+    if (found := context.cache.get((_numbering, table_id))) is None:
+        found = _new_numbering(context, _table(context, table_id))
         context.cache[_numbering, table_id] = found
-    return cast("tuple[Table, int, int | None]", found)
+    return cast("_Numbering", found)
 
 
 def _member_suffix(table: Table) -> bytes:
@@ -209,9 +225,9 @@ def _member_suffix(table: Table) -> bytes:
 
 
 def _number(context: ExecutionContext, table_id: int, identity: Row) -> int:
-    table, bits, zone = _numbering(context, table_id)
+    table, bits, shift, start = _numbering(context, table_id)
     if bits:
-        return cast("int", identity[0] if zone is None else identity[0] << _ZONE_BITS | zone)
+        return cast("int", (identity[0] << shift) + start)
     packed = row_facts(context).packed_key(table, identity) + _member_suffix(table)
     return addresses.END_NUMBER + int.from_bytes(packed, "big")
 
@@ -223,7 +239,7 @@ def _identity(table: Table, clustering: Row) -> Row:
 
 
 async def _ctid(when: Moment, context: ExecutionContext, table_id: int, *key: Datum) -> Tid | None:
-    table = _numbering(context, table_id)[0]
+    table = _numbering(context, table_id).table
     serial = await row_facts(context).serial(table, key, when)
     if serial is None:
         return None
@@ -235,7 +251,7 @@ async def _address(context: ExecutionContext, table_id: int, *identity: Datum) -
 
 
 async def _member_address(context: ExecutionContext, table_id: int, *clustering: Datum) -> Tid:
-    identity = _identity(_numbering(context, table_id)[0], clustering)
+    identity = _identity(_numbering(context, table_id).table, clustering)
     return await _address(context, table_id, *identity)
 
 
@@ -254,22 +270,19 @@ def _unpacked(context: ExecutionContext, table: Table, number: int) -> Row | Non
     return row_facts(context).unpacked_key(table, data.removesuffix(suffix))
 
 
-def _within(key: int, bits: int) -> int:
-    """Return the nearest integer of so many bits."""
-    limit = 1 << bits - 1
-    return max(-limit, min(key, limit - 1))
+def identity_at(context: ExecutionContext, table_id: int, number: int) -> Row | None:
+    """Return the key that has a number in a table, if there can be one."""
+    numbering = _numbering(context, table_id)
+    if not numbering.bits:
+        return _unpacked(context, numbering.table, number - addresses.END_NUMBER)
+    identity = (numbering.key_near(number),)
+    return identity if _number(context, table_id, identity) == number else None
 
 
 def _key_part(context: ExecutionContext, table_id: int, place: int, tid: Tid) -> Datum:
-    """Return a column of the only key whose row may have a ctid."""
-    table, bits, zone = _numbering(context, table_id)
     number = addresses.number_at(tid)
-    if number is None:
-        return None
-    if bits:
-        return _within(number if zone is None else number >> _ZONE_BITS, bits)
-    key = _unpacked(context, table, number - addresses.END_NUMBER)
-    return None if key is None else key[place]
+    identity = None if number is None else identity_at(context, table_id, number)
+    return None if identity is None else identity[place]
 
 
 def _key_parts(context: ExecutionContext, table_id: int, place: int, tids: ArrayValue) -> Datum:
@@ -278,9 +291,7 @@ def _key_parts(context: ExecutionContext, table_id: int, place: int, tids: Array
 
 
 def _nearest_key(context: ExecutionContext, table_id: int, tid: Tid) -> int:
-    _, bits, zone = _numbering(context, table_id)
-    number = addresses.number_near(tid)
-    return _within(number if zone is None else number >> _ZONE_BITS, bits)
+    return _numbering(context, table_id).key_near(addresses.number_near(tid))
 
 
 def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid) -> bool:
@@ -308,19 +319,22 @@ async def _deleted_xmax(context: ExecutionContext, *_: Datum) -> int:
     return await row_facts(context).own_xid(is_kept=False)
 
 
-async def _is_unrenewed(context: ExecutionContext, table_id: int, *key: Datum) -> bool:
-    return not row_facts(context).is_renewed(_table(context, table_id), key)
+async def _is_unrenewed(
+    when: Moment, context: ExecutionContext, table_id: int, *key: Datum
+) -> bool:
+    return not row_facts(context).is_renewed(_table(context, table_id), key, when)
 
 
 async def _may_be_copy(context: ExecutionContext, table_id: int, *key: Datum) -> bool:
     table, facts = _table(context, table_id), row_facts(context)
-    until = facts.copied_until(table)
+    until = facts.copied_until(table, key)
     return until > 0 and (await facts.written_at(table, key))[0] <= until
 
 
 async def _write_rank(context: ExecutionContext, table_id: int, *key: Datum) -> bytes:
-    timestamp, command = await row_facts(context).written_at(_table(context, table_id), key)
-    if not timestamp and not row_facts(context).is_renewed(_table(context, table_id), key):
+    table, facts = _table(context, table_id), row_facts(context)
+    timestamp, command = await facts.written_at(table, key)
+    if not timestamp and not any(facts.is_renewed(table, key, when) for when in _AFTER_LOCKS):
         raise FeatureNotSupported(
             'ordering rows by system column "ctid" is not supported until all nodes are upgraded'
         )
@@ -379,15 +393,19 @@ def stable_function(
     return _function(name, result, code, is_async=True, strict=strict)
 
 
+def _after_locks(name: str, result: SqlType, code: Callable[..., Any]) -> dict[Moment, Function]:
+    return {when: stable_function(name, result, partial(code, when)) for when in _AFTER_LOCKS}
+
+
 CTID: Final = _function("ctid", TID, partial(_ctid, "read"), is_async=True)
-LOCKED_CTID: Final = _function("ctid", TID, partial(_ctid, "locked"), is_async=True)
+LOCKED_CTID: Final = _after_locks("ctid", TID, _ctid)
 NEWEST_CTID: Final = _function("ctid", TID, partial(_ctid, "newest"), is_async=True)
 ADDRESS: Final = _function("ctid", TID, _address, is_async=True)
 """``f(table id, identity...)``: a ctid without its version, which needs no look-up."""
 MEMBER_KEY: Final = _function("key", ANY, _member_key, strict=False)
 """``f(parent id, table id, row...)``: a partition's clustering key, from a row of its parent."""
 XMIN: Final = _function("xmin", XID, partial(_xmin, "read"), is_async=True)
-LOCKED_XMIN: Final = _function("xmin", XID, partial(_xmin, "locked"), is_async=True)
+LOCKED_XMIN: Final = _after_locks("xmin", XID, _xmin)
 NEWEST_XMIN: Final = _function("xmin", XID, partial(_xmin, "newest"), is_async=True)
 WRITTEN_XMIN: Final = _function("xmin", XID, _written_xmin, is_async=True)
 XMAX: Final = _function("xmax", XID, lambda *_: 0)
@@ -395,7 +413,7 @@ XMAX: Final = _function("xmax", XID, lambda *_: 0)
 DELETED_XMAX: Final = _function("xmax", XID, _deleted_xmax, is_async=True)
 UPSERTED_XMAX: Final = _function("xmax", XID, _upserted_xmax)
 COMMAND: Final = _function("cmin", CID, lambda *_: 0)
-IS_UNRENEWED: Final = _function("is_unchanged", BOOL, _is_unrenewed, is_async=True)
+IS_UNRENEWED: Final = _after_locks("is_unchanged", BOOL, _is_unrenewed)
 """False for a row of which a lock has returned a newer version than the statement has read."""
 MAY_BE_COPY: Final = _function("may_be_copy", BOOL, _may_be_copy, is_async=True)
 """True for a version that may have come from a move, which has then changed the row's ctid."""
@@ -471,7 +489,7 @@ def of_member(function: Function) -> Function:
     )
 
 
-CTIDS: Final = forms_of(CTID, LOCKED_CTID, NEWEST_CTID)
+CTIDS: Final = forms_of(CTID, NEWEST_CTID, *LOCKED_CTID.values())
 
 
 def _of_tids(

@@ -17,7 +17,9 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _READING: Final = calls.forms_of(
-    calls.XMIN, calls.LOCKED_XMIN, calls.CTID, calls.LOCKED_CTID, calls.WRITE_RANK
+    *(calls.XMIN, calls.CTID, calls.WRITE_RANK),
+    *calls.LOCKED_XMIN.values(),
+    *calls.LOCKED_CTID.values(),
 )
 
 

@@ -247,15 +247,24 @@ async def _lock_moved(
     payload = locker.newest_payload(current)
     if payload is None:
         return gone
-    _note_renewed(locker, current)
+    _note_renewed(locker, current, purpose)
     return LockedRow(await _whole(store, store.codec_of(table), payload), changed=True)
 
 
-def _note_renewed(locker: RowLocker, key: bytes) -> None:
+def renewal_key(key: bytes, *, is_for_write: bool) -> bytes:
+    """Return a key of ``RowLocker.renewed``.
+
+    A write and a FOR UPDATE of one statement each keep the old version until their own lock.
+    """
+    return key + (b"w" if is_for_write else b"l")
+
+
+def _note_renewed(locker: RowLocker, key: bytes, purpose: str) -> None:
     if locker.renewed is None:
         locker.renewed = {}
     renewed, (timestamp, payload) = locker.renewed, locker.latest.newest_version(key)
     version = (None, None) if payload is None else xmin_and_serial(timestamp, payload)
+    key = renewal_key(key, is_for_write=purpose != "locking")
     if not isinstance(renewed, dict):
         renewed.put(key, version, len(key))
         return
@@ -298,7 +307,7 @@ def _relook(
         return LockedRow(row if payload is not None else None, changed=payload is None)
     if mode == ROW_KEY_SHARE and locker.renewed is None and _has_same_keys(codec, row, payload):
         return LockedRow(row, changed=False)
-    _note_renewed(locker, key)
+    _note_renewed(locker, key, purpose)
     return LockedRow(None if payload is None else codec.decode(payload), changed=True)
 
 
