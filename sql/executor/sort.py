@@ -296,6 +296,8 @@ class LockRowsNode(PlanNode):
         self.targets = tuple(targets)
         self._recheck = recheck
         self._matches = tuple(matches)
+        self.select_list: LoopCode | None = None
+        """It is computed for a row that is passed over: PostgreSQL does so before it locks."""
         self.limit_count = 0
         """The limits above it. Below any but that of its ``bound``, it locks one row at a time."""
         self.order = child.order
@@ -313,19 +315,29 @@ class LockRowsNode(PlanNode):
             while rows := await operator.next_batch():
                 while rows:
                     taken = 1 if may_stop else len(rows) if wanted is None else wanted
-                    out = await self._lock_batch(rows[:taken], context)
-                    rows = rows[taken:]
+                    tried, rows = rows[:taken], rows[taken:]
+                    locked = await self._lock_batch(tried, context)
+                    out: list[Row] = []
+                    for old, row in zip(tried, locked, strict=True):
+                        if row is not None:
+                            out.append(row)
+                        elif self.select_list is not None:
+                            if out:
+                                yield out  # Their calls come first.
+                                out = []
+                            await run_code(self.select_list, old, context)
                     if out:
                         yield out
                     if wanted is not None:
-                        wanted -= len(out)
+                        wanted -= len(locked) - locked.count(None)
                         if wanted <= 0:
                             return
                 await context.checkpoint()
         finally:
             operator.close()
 
-    async def _lock_batch(self, rows: list[Row], context: ExecutionContext) -> list[Row]:
+    async def _lock_batch(self, rows: list[Row], context: ExecutionContext) -> list[Row | None]:
+        """Return the newest version of each row, None for one that is passed over."""
         current: list[Row | None] = list(rows)
         changed = [False] * len(rows)
         for target in self.targets:
@@ -333,7 +345,7 @@ class LockRowsNode(PlanNode):
         for at, row in enumerate(current):
             if row is not None and changed[at]:
                 current[at] = await self._checked_again(row, context)
-        return [row for row in current if row is not None]
+        return current
 
     async def _checked_again(self, row: Row, context: ExecutionContext) -> Row | None:
         async def holds(condition: LoopCode) -> bool:

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 from sql.executor.cte import WithNode
 from sql.executor.explaining.explain import tree_lines
 from sql.executor.explaining.options import ExplainOptions
+from sql.executor.kept_rows import LEFT_OPEN
 from sql.executor.node import BATCH_ROWS, SLOTS, PlanNode, RunningNode
 from sql.executor.pace import Pace, paced
 from sql.executor.writes.instead import RuleNode
@@ -214,11 +215,13 @@ class PhysicalPlan:
 class Execution:
     """A plan being run. Batches have at most 1,024 rows."""
 
-    __slots__ = ("_context", "_modify", "_operator", "_rest")
+    __slots__ = ("_context", "_left_open", "_modify", "_operator", "_rest")
 
     def __init__(self, plan: PhysicalPlan, context: ExecutionContext, root: PlanNode) -> None:
         context.cache.setdefault(SLOTS, {})
         self._context = context
+        self._left_open: list[RunningNode] = []
+        context.cache.setdefault(LEFT_OPEN, self._left_open)
         self._modify = _modifying_node(plan.root)
         self._operator: RunningNode = root.open(context)
         self._rest: list[Row] = []
@@ -253,6 +256,10 @@ class Execution:
     def close(self) -> None:
         """Release everything; idempotent."""
         self._operator.close()
+        while self._left_open:
+            self._left_open.pop().close()
+        if self._context.cache.get(LEFT_OPEN) is self._left_open:
+            del self._context.cache[LEFT_OPEN]
 
 
 class DoneExecution(Execution):

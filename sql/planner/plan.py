@@ -141,8 +141,6 @@ SemiJoins = Callable[
 
 TRIALS_MAX: Final = 1000
 """Beyond so many, a statement's joins look rows up only by the keys of plain tables."""
-_ALL_ROWS: Final = ("array", "all")
-"""The kinds of sub-query that usually read all their rows."""
 _ORDERED_EXPRESSIONS: Final = -(1 << 21)
 """Their ids go down from here, below those that scans and statistics give to expressions."""
 _OWN_COLUMNS: Final = 1 << 30
@@ -174,6 +172,10 @@ class Planner:
         self.stages: dict[int, PendingStage] = {}
         self.pending: list[PendingStage] = []
         self.cte_rows: dict[int, float] = {}
+        self.lasting_ctes: set[int] = set()
+        """Those at the statement's top, whose rows are kept until it ends."""
+        self.passed_over: dict[b.LockPlan, list[Any]] = {}
+        """What a select list computes also for the rows that SKIP LOCKED passes over."""
         self.work_tables: set[int] = set()
         self.stand_ins: dict[int, Callable[[list[Any], set[int]], PlanNode]] = {}
         """What plans the rows that stand in for a table, as a CTE with a negative id."""
@@ -511,13 +513,15 @@ class Planner:
         if row_id is not None and -row_id in self.sub_plans:
             self.keep.append(expression)
             return self.sub_plans.setdefault(id(expression), self.sub_plans[-row_id])
+        is_tested = expression.kind in {"any", "all"}
+        hash_keys = _hash_functions(expression) if is_tested and not correlated else None
         if expression.kind == "exists" and not isinstance(expression.plan, b.SetOperationPlan):
             # Its select list is never evaluated.
             plan = expression.plan
             rows = plan.input if type(plan) is b.ProjectPlan else plan
             with self.calls.read_in_part(rows):
                 node = self.plan(rows, [], set(), Want(rows=1))
-        elif correlated and expression.kind in {"any", "all"}:
+        elif is_tested and hash_keys is None:
             with self.calls.read_in_part(expression.plan):
                 node = self.plan_root(expression.plan)
         else:
@@ -528,17 +532,10 @@ class Planner:
             self.keep.append(expression)
             return result
         test: Compiled | None = None
-        hash_keys = None
-        if expression.kind in {"any", "all"}:
-            hash_keys = None if correlated else _hash_functions(expression)
-            if hash_keys is None:
-                assert expression.test is not None
-                test = row_function(
-                    [expression.test],
-                    positions(node.layout, "row"),
-                    self.plan_subquery,
-                    single=True,
-                )
+        if is_tested and hash_keys is None:
+            assert expression.test is not None
+            columns = positions(node.layout, "row")
+            test = row_function([expression.test], columns, self.plan_subquery, single=True)
         result = SubPlan(
             node,
             expression.kind,
@@ -549,7 +546,10 @@ class Planner:
             tests_async=test is not None and test.is_async,
             hash_keys=hash_keys,
         )
-        mark_drained(node, is_drained=hash_keys is not None or expression.kind in _ALL_ROWS)
+        # ALL usually reads all rows. But it must not lock them on that assumption.
+        is_read = expression.kind == "array" or (expression.kind == "all" and not contents.has_lock)
+        mark_drained(node, is_drained=is_read or hash_keys is not None)
+        result.may_pause = contents.reads.keys() <= contents.defined | self.lasting_ctes
         result.few &= not self.avoids(SHORTCUTS)
         result.number = len(self.sub_plans) + 1
         self.sub_plans[id(expression)] = result

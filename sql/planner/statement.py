@@ -6,7 +6,7 @@ from dataclasses import replace
 from itertools import count
 from typing import TYPE_CHECKING, Final
 
-from sql.binder.bound import RulePlan
+from sql.binder.bound import RulePlan, WithPlan
 from sql.errors import StatementTooComplex
 from sql.executor.writes.instead import RuleNode
 from sql.planner.analysis.draining import mark_drained
@@ -56,7 +56,7 @@ def plan_statement(
         root = _plan_root(planner, bound)
         if is_plain:
             plan = PhysicalPlan(bound.kind, bound.columns, root, None, planner.names)
-            plan.avoided = avoided
+            plan.guesses, plan.avoided = planner.guesses(), avoided
             return plan
         point = point_plan(bound, catalog)
         plan = PhysicalPlan(bound.kind, bound.columns, root, point, planner.names)
@@ -85,6 +85,10 @@ def _plan_root(planner: Planner, bound: BoundStatement) -> PlanNode:
     plan = bound.plan
     if bound.runs_routines and not planner.avoids(SHORTCUTS):
         plan = with_calls_as_parameters(plan, planner.calls)
+    top = plan
+    while type(top) is WithPlan:
+        planner.lasting_ctes.update(each.cte_id for each in top.definitions)
+        top = top.body
     root = planner.plan_root(plan)
     planner.compile_stages()
     mark_drained(root, is_drained=True)

@@ -11,8 +11,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.ast.utility import CallProcedure
+from sql.binder.bound import WithPlan
 from sql.binder.scopes.names import ArgumentNames
-from sql.errors import FeatureNotSupported, InvalidFunctionDefinition
+from sql.errors import FeatureNotSupported, InvalidFunctionDefinition, SqlError
 from sql.programs.command_tags import TRANSACTION_STATEMENTS, copies_with_client, utility_tag
 from sql.programs.sql_results import result_maker
 from sql.types.catalog import ANY, RECORD, VOID
@@ -22,6 +23,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from sql.ast.utility import Statement
+    from sql.binder.bound import BoundStatement
     from sql.programs.host import ProgramHost, ProgramStatement
     from sql.programs.language import ProgramSource
     from sql.programs.sql_results import ResultMaker
@@ -90,8 +92,8 @@ class _SqlRoutine:
             frames[-1], make = step.line, step.make
             if make is None:
                 statement.perform(arguments)
-            elif self._source.is_lazy and _has_effects_by_row(statement):
-                return self._each_row(statement.row_by_row(arguments), make, step.line)
+            elif self._source.is_lazy:
+                return self._wanted_rows(statement, arguments, make, step.line)
             elif self._source.returns_set:
                 return self._all_rows(statement, arguments, make)
             else:
@@ -127,6 +129,23 @@ class _SqlRoutine:
         step.statement, step.make, step.epoch = statement, make, host.epoch
         return statement
 
+    def _wanted_rows(
+        self,
+        last: ProgramStatement,
+        arguments: tuple[Datum, ...],
+        make: ResultMaker,
+        line: Callable[[], str],
+    ) -> Iterable[Datum]:
+        """Return a set that the caller may read in part. It is made at once unless that shows."""
+        if not _has_effects_by_row(last):
+            try:
+                return self._all_rows(last, arguments, make)
+            except SqlError as error:
+                bound = last.bound()
+                if not (bound and _only_reads(bound) and error.sqlstate.startswith(("21", "22"))):
+                    raise
+        return self._each_row(last.row_by_row(arguments), make, line)
+
     def _each_row(
         self, rows: Iterator[Row], make: ResultMaker, line: Callable[[], str]
     ) -> Iterator[Datum]:
@@ -156,6 +175,13 @@ def _has_effects_by_row(last: ProgramStatement) -> bool:
         return False
     may_lock = bool(getattr(last.statement, "locking", ()))
     return bound.volatile or bound.runs_routines or may_lock or last.may_see_caller()
+
+
+def _only_reads(bound: BoundStatement) -> bool:
+    """Tell whether a statement can be begun again after the error of a row."""
+    plan = bound.plan
+    writes = type(plan) is WithPlan and any(each.modifies for each in plan.definitions)
+    return bound.kind == "select" and not writes
 
 
 def _is_polymorphic(sql_type: SqlType) -> bool:

@@ -8,13 +8,13 @@ The grammar means to leave nothing open. If calls, locks or an error differ, Pos
 again with other plans, and the statement counts as open if its own answer changes. Rows never do.
 """
 
-import re
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import accumulate
 from typing import Final
 
 from tests.fuzz.joins import QUERIES_OF_A_WORLD, chosen_servers, chosen_worlds, world_parser
@@ -150,12 +150,23 @@ class _Comparison:
             got = self._node.outcome(statement, setting)
             if _is_refused_rightly(statement, got):
                 return "refused for ctid or xmin", found
-            if (topic := _differs(expected, got)) and not _spares_skipped(statement, expected, got):
+            if (topic := _differs(expected, got)) and not self._is_as_written(statement, got):
                 found.append(Finding(mode, topic, expected, got))
         if any("rows" not in each.topic for each in found) and self._is_open(statement, expected):
             return "open", [each for each in found if "rows" in each.topic]
         answer = expected["rows"]
         return answer.error.get("C") or ("no rows" if answer.tag.endswith(" 0") else "rows"), found
+
+    def _is_as_written(self, statement: Statement, got: Outcome) -> bool:
+        """Tell whether the node has done what PostgreSQL does if it keeps nested LATERALs apart.
+
+        PostgreSQL merges them, and then picks the join order by cost. So the inner one runs either
+        for the rows that the outer joins keep, or for all rows, and no setting forces the former.
+        """
+        text = _fenced(statement.text)
+        if text == statement.text:
+            return False
+        return not _differs(self._postgres.outcome(replace(statement, text=text)), got)
 
     def _is_open(self, statement: Statement, expected: Outcome) -> bool:
         """Tell whether PostgreSQL's outcome depends on its plan, or its planner raises the error."""
@@ -193,6 +204,19 @@ class _Comparison:
         yield replace(statement, text=text), finding
 
 
+def _fenced(text: str) -> str:
+    """Put OFFSET 0 on each LATERAL query that has another one inside."""
+    before, keyword, rest = text.partition("lateral (")
+    depths = accumulate((each == "(") - (each == ")") for each in rest)
+    end = next((at for at, depth in enumerate(depths) if depth < 0), None)
+    if end is None:
+        return text
+    query = rest[:end]
+    if keyword in query:
+        query = f"select * from ({_fenced(query)}) fenced offset 0"
+    return f"{before}{keyword}{query}{_fenced(rest[end:])}"
+
+
 def _why_left_out(statement: Statement, expected: Outcome) -> str:
     answer = expected["rows"]
     if answer.error.get("M", "").startswith(_LEFT_OUT):
@@ -203,30 +227,6 @@ def _why_left_out(statement: Statement, expected: Outcome) -> str:
         return "open"  # PostgreSQL has computed something before its guard.
     calls = sum(int(row[1] or 0) for row in expected.get("calls", Answer()).rows)
     return "left out" if calls > _CALLS_MAX or len(answer.rows) > _ROWS_MAX else ""
-
-
-def _ids(answer: Answer) -> set[str]:
-    return set(re.findall(r"-?\d+", str(answer.rows[0][0])))
-
-
-def _spares_skipped(statement: Statement, expected: Outcome, got: Outcome) -> bool:
-    """Tell whether the node has only done less: it computes nothing for a row that it skips."""
-    if not (statement.meets_locks and "skip locked" in statement.text) or got["rows"].error:
-        return False
-    if expected["rows"].error:
-        return True
-    counts = [
-        Counter({row[0]: int(row[1] or 0) for row in each.get("calls", Answer()).rows})
-        for each in (expected, got)
-    ]
-    locks = [topic for topic in expected if topic.startswith("locks")]
-    if any(not _ids(got[each]) <= _ids(expected[each]) for each in locks):
-        return False
-    rest = [
-        {k: v for k, v in each.items() if k not in ("calls", "draws", *locks)}
-        for each in (expected, got)
-    ]
-    return counts[1] <= counts[0] and not _differs(*rest)
 
 
 def _is_refused_rightly(statement: Statement, got: Outcome) -> bool:

@@ -146,10 +146,14 @@ class CallRules:
 
     @contextmanager
     def read_in_part(self, plan: Any, readers: Any = None) -> Iterator[None]:
-        """Plan a query with effects as if below a limit; given readers, only if they may stop."""
-        is_limited = has_effects(plan) and (
-            readers is None or any(map(_stops_early, walk(readers)))
+        """Plan a query as if below a limit; given readers, only if they may stop.
+
+        That matters if it has effects, or calls a routine, whose error cannot wait.
+        """
+        is_noticed = has_effects(plan) or (
+            self._runs_routines and any(f.call is not None for f in called_functions(plan))
         )
+        is_limited = is_noticed and (readers is None or any(map(_stops_early, walk(readers))))
         self.open_limits += is_limited
         yield
         self.open_limits -= is_limited
@@ -247,7 +251,9 @@ def needs_transaction(function: Function) -> bool:
 
 def _stops_early(node: Any) -> bool:
     """Tell whether a node reads a WITH query, and may stop before its end."""
-    stops = type(node) is b.LimitPlan or (type(node) is b.SubqueryExpr and node.kind == "exists")
+    stops = type(node) is b.LimitPlan
+    if type(node) is b.SubqueryExpr and node.kind in {"exists", "any", "all"}:
+        stops = not node.equalities or bool(free_columns(node.plan))  # Else it is hashed.
     return stops and bool(free_ctes(node))
 
 

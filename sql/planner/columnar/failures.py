@@ -41,7 +41,11 @@ class FailureChecks:
 
     def of_values(self, values: Iterable[str], source: str, conditions: Sequence[str]) -> None:
         """Check expressions for all rows of a FROM and a WHERE, unless these are correlated."""
-        if items := [f"max({each})" for each in dict.fromkeys(values) if may_fail(each)]:
+        self.of_all(filter(may_fail, values), source, conditions)
+
+    def of_all(self, values: Iterable[str], source: str, conditions: Sequence[str]) -> None:
+        """Do as ``of_values``, also for columns that a sub-select in the FROM computes."""
+        if items := [f"max({each})" for each in dict.fromkeys(values)]:
             where = " AND ".join(conditions) or "true"
             text = f"SELECT {', '.join(items)} FROM {source} WHERE {where}"
             if not _free_aliases(text) and text not in self.texts:

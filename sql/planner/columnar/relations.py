@@ -30,6 +30,7 @@ from sql.executor.columnar import (
 from sql.functions.builtin import REGISTRY
 from sql.functions.foresight import may_plan_by
 from sql.functions.registry import AggregateFunction
+from sql.planner.analysis import fallible
 from sql.planner.analysis.effects import comparisons_first
 from sql.planner.analysis.members import member_plan, member_scan
 from sql.planner.columnar import aggregates, functions
@@ -57,7 +58,14 @@ from sql.planner.columnar.values import (
     type_refusal,
 )
 from sql.planner.compiler.foreseen import foreseen
-from sql.planner.walk import called_functions, conjuncts, is_volatile, used_columns, walk
+from sql.planner.walk import (
+    called_functions,
+    conjuncts,
+    free_columns,
+    is_volatile,
+    used_columns,
+    walk,
+)
 from sql.types.base import NO_TYPMOD
 from sql.types.catalog import BPCHAR, NUMERIC
 
@@ -431,7 +439,14 @@ class QueryTranslator:
         plan = self._definitions[scan.cte_id].plan
         pairs = zip(scan.columns, plan.columns, strict=True)
         inner = {column.id: its.id for column, its in pairs if column.id in needed}
-        rows = self._relation(plan, set(inner.values()), is_ordered=is_ordered)
+        # A WITH query that is not inlined computes all columns of all rows, whoever reads them.
+        computed = _fallible_columns(plan)
+        rows = self._relation(plan, {*inner.values(), *computed}, is_ordered=is_ordered)
+        values = [self.columns[column].sql for column in computed]
+        if any(map(may_fail, (*values, rows.source))):
+            if free_columns(plan):
+                raise NotByColumns("a WITH query that is computed for each outer row")
+            self._checks.of_all(values, rows.source, rows.conditions)
         self.columns.update({column: self.columns[its] for column, its in inner.items()})
         return rows
 
@@ -630,6 +645,19 @@ def _scale(column: Column) -> int:
     if base is NUMERIC:
         raise NotByColumns(f'column "{column.name}" has a negative or very large scale')
     return UNKNOWN_WIDTH if base is BPCHAR else 0
+
+
+def _fallible_columns(plan: b.LogicalPlan) -> list[int]:
+    """Return the columns of a plan for which a select list computes something that can fail."""
+    found: set[int] = set()
+    for node in reversed(list(walk(plan))):
+        if type(node) is b.ProjectPlan:
+            pairs = zip(node.columns, node.expressions, strict=True)
+            found |= {c.id for c, e in pairs if used_columns(e) & found or fallible.may_fail(e)}
+        elif type(node) is b.SetOperationPlan:
+            triples = zip(node.columns, node.left.columns, node.right.columns, strict=True)
+            found |= {c.id for c, one, other in triples if {one.id, other.id} & found}
+    return [column.id for column in plan.columns if column.id in found]
 
 
 def _is_one_table(plan: b.LogicalPlan) -> bool:

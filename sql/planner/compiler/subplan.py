@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.errors import CardinalityViolation
 from sql.executor.at_once import GivesUp
 from sql.executor.joins.lookups_together import few_rows_together
+from sql.executor.kept_rows import KeptRows
 from sql.executor.lanes import alone
 from sql.executor.node import (
     HASH_ENTRY_BYTES,
@@ -122,6 +123,7 @@ class SubPlan:
         "hash_keys",
         "is_async",
         "kind",
+        "may_pause",
         "node",
         "number",
         "outer_columns",
@@ -154,6 +156,8 @@ class SubPlan:
         """The key under which all its copies find the rows, if it may run only once."""
         if has_effects and not correlated and self.columns and kind not in _WANTED:
             self._shared = SubPlan, self.columns[0].id
+        self.may_pause = True
+        """Whether it can go on later. The WITH query of a sub-query around it may have ended."""
         self.number = 0
         self.outer_columns: tuple[int, ...] | None = None
         """The slots that decide its value, once it is known to run ahead (``SubqueriesAhead``)."""
@@ -385,13 +389,31 @@ class SubPlan:
         return result
 
     async def _compare_cached(self, context: ExecutionContext) -> bool | None:
-        rows = await self._kept_rows(context)
-        return await self._test_rows(rows, context, stop=self.kind == "any")
+        """Fold the test over the rows made so far, and have more made while it is undecided."""
+        kept, stop = self._kept(context), self.kind == "any"
+        result: bool | None = not stop
+        tested = 0
+        while tested < len(kept.rows) or not kept.is_complete:
+            if tested >= len(kept.rows):
+                await kept.extend(context, may_pause=self.may_pause)
+                continue
+            rows, tested = kept.rows[tested:] if tested else kept.rows, len(kept.rows)
+            answer = await self._test_rows(rows, context, stop=stop)
+            if answer is stop:
+                return stop
+            if answer is None:
+                result = None
+        return result
 
     async def _kept_rows(self, context: ExecutionContext) -> list[Row]:
-        key = self._shared or self
-        rows: list[Row] | None = context.cache.get(key)
-        if rows is None:
-            with alone(context):
-                rows = context.cache[key] = await read_all(self.node, context, RowMeter(context))
-        return rows
+        kept = self._kept(context)
+        if not kept.is_complete:
+            await kept.extend(context, may_pause=False)
+        return kept.rows
+
+    def _kept(self, context: ExecutionContext) -> KeptRows:
+        key = self._shared or (KeptRows, self)
+        kept: KeptRows | None = context.cache.get(key)
+        if kept is None:
+            kept = context.cache[key] = KeptRows(self.node, context)
+        return kept

@@ -13,6 +13,8 @@ from sql.binder.analysis.barriers import is_leakproof
 from sql.binder.analysis.strictness import refused_nulls
 from sql.errors import FeatureNotSupported
 from sql.executor.node import PlanNode
+from sql.planner.analysis.fallible import may_fail
+from sql.planner.analysis.implied import implied_equalities
 from sql.planner.joins.inputs import JoinInput
 from sql.planner.joins.join_order import JoinOrder, find_order, own_want, sorted_leader
 from sql.planner.joins.methods import distinct_keys, join_input, join_whole, volatile_on
@@ -24,6 +26,7 @@ from sql.planner.walk import (
     conjuncts,
     free_columns,
     has_correlated_subquery,
+    has_effects,
     has_semi_join_form,
     has_subquery,
     is_volatile,
@@ -52,6 +55,7 @@ def plan_join(
     _flatten(planner, plan, inputs, pool)
     needed = needed | used_columns(tuple(last))
     pool += implied_for(planner, [c for c in pool if not is_volatile(c)], plan)
+    _narrow_effects(inputs, pool, everything)
     pool = _place(inputs, _take_semi_joins(planner, inputs, pool, pool), everything)
     for each in inputs:
         each.depends_on &= everything
@@ -140,6 +144,36 @@ def _refuse_locks(planner: Planner, nullable: set[int]) -> None:
         )
 
 
+def _narrow_effects(inputs: list[JoinInput], pool: list[Any], everything: set[int]) -> None:
+    """Give the inputs with effects the equalities that the conditions imply for them.
+
+    No join looks such an input up. So in ``a LEFT JOIN (SELECT ... FOR UPDATE) s ON s.k = a.k
+    WHERE a.k = 1`` only ``s.k = 1`` keeps all other rows from being locked, as in PostgreSQL.
+    """
+    noticed = [
+        each
+        for each in inputs
+        if type(each.logical) is not b.TableScan and has_effects(each.logical)
+    ]
+    if not noticed:
+        return
+    known = [c for c in pool if not is_volatile(c)]
+    for each in inputs:
+        given = known
+        if each.kind == "left":
+            links = [c for c in each.on if used_columns(c) & each.columns]
+            given = [c for c in known if each.columns.isdisjoint(used_columns(c))] + links
+        implied = [
+            c
+            for c in implied_equalities(given, everything)
+            if used_columns(c) & everything <= each.columns and not may_fail(c, each.columns)
+        ]
+        if each in noticed:
+            each.conditions += implied
+        if each.kind == "left":  # A column has that value or is NULL, and then it equals nothing.
+            known += [c for c in implied if refused_nulls(c) & each.columns]
+
+
 def _take_semi_joins(
     planner: Planner, inputs: list[JoinInput], conditions: Iterable[Any], known: list[Any]
 ) -> list[Any]:
@@ -183,7 +217,10 @@ def _goes_into(side: Any, condition: Any) -> bool:
 
 
 def _part_of_or(condition: Any, columns: set[int], everything: set[int]) -> Any | None:
-    """Return what an OR over several inputs says of one: each branch must say something."""
+    """Return what an OR over several inputs says of one: each branch must say something.
+
+    That is tested on rows that the join drops, too, so it has no part that can fail.
+    """
     if not isinstance(condition, b.BoolExpr) or condition.kind != "or" or is_volatile(condition):
         return None
     branches = []
@@ -194,6 +231,7 @@ def _part_of_or(condition: Any, columns: set[int], everything: set[int]) -> Any 
             if (used := used_columns(part) & everything)
             and used <= columns
             and not has_subquery(part)
+            and not may_fail(part)
         ]
         if not own:
             return None

@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from sql.binder import bound as b
 from sql.binder.analysis.barriers import is_leakproof
 from sql.planner.access_paths.indexes import readable_indexes
+from sql.planner.analysis.fallible import guarded, may_fail
 from sql.planner.analysis.implied import implied_equalities
 from sql.planner.analysis.mixed_times import are_mixed
 from sql.planner.joins.inputs import JoinInput
@@ -26,6 +27,7 @@ from sql.planner.walk import (
     free_columns,
     has_effects,
     has_semi_join_form,
+    has_subquery,
     is_volatile,
     returns_set,
     substitute,
@@ -132,8 +134,29 @@ def _decorrelated(subquery: b.SubqueryExpr, *, negated: bool) -> tuple[Any, list
             tests[:0] = conjuncts(plan.condition)
         elif type(plan) is not b.SortPlan and (type(plan) is not b.DistinctPlan or plan.keys):
             # A join reads its input once and whole, while each run stops at its first match.
-            return None if type(plan) is b.OneRow or has_effects((plan, *tests)) else (plan, tests)
+            if type(plan) is b.OneRow or has_effects((plan, *tests)):
+                return None
+            ordered = tests if subquery.kind == "exists" else _behind_guards(subquery, plan, tests)
+            return None if ordered is None else (plan, ordered)
         plan = plan.input
+
+
+def _behind_guards(subquery: b.SubqueryExpr, rows: Any, tests: list[Any]) -> list[Any] | None:
+    """Keep what may fail in an IN or ALL from the rows that its correlation excludes.
+
+    A join would compute a hash key, or a condition on the input alone, for all rows.
+    """
+    outer, own = free_columns(subquery.plan), column_ids(rows)
+    guards: list[Any] = []
+    found = []
+    for test in tests:
+        is_guarded = bool(guards) and may_fail(test, own)
+        if is_guarded and has_subquery(tuple(guards)):
+            return None
+        found.append(guarded(test, guards) if is_guarded else test)
+        if not outer.isdisjoint(used_columns(test)):
+            guards.append(test)
+    return found
 
 
 def _decisive(subquery: b.SubqueryExpr, test: Any, *, negated: bool) -> list[Any]:

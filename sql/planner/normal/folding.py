@@ -148,7 +148,7 @@ class Folder:
             if outcome is ValueOutcome.TRUE:
                 taken = result
                 break
-            if outcome is None and not _is_decidable(_over(test, case.operand)):
+            if outcome is None and not is_decidable(_over(test, case.operand)):
                 return case
             is_known = is_known and outcome is not None
         if is_known and taken.type is case.type:
@@ -175,7 +175,7 @@ class Folder:
         if self._columns(expression):
             return None
         whole = _over(expression, operand)
-        return self._origins.outcome(whole) if _is_decidable(whole) else None
+        return self._origins.outcome(whole) if is_decidable(whole) else None
 
 
 def _over(test: Any, operand: Any) -> Any:
@@ -185,7 +185,8 @@ def _over(test: Any, operand: Any) -> Any:
     return rewrite(test, lambda node: operand if type(node) is b.CaseOperand else None)
 
 
-def _is_decidable(expression: Any) -> bool:
+def is_decidable(expression: Any) -> bool:
+    """Tell whether constants, parameters and immutable functions alone make an expression."""
     return (
         is_evaluable(expression)
         and all(each.volatility == "immutable" for each in called_functions(expression))

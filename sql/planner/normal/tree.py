@@ -12,15 +12,29 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.writes.view_target import stands_for_view
+from sql.planner.normal.correlation import without_void_correlation
 from sql.planner.normal.folding import Folder
 from sql.planner.normal.locks import with_lifted_locks
-from sql.planner.normal.pull_up import Leeway, are_small, joined, may_pull_up
+from sql.planner.normal.pull_up import (
+    Leeway,
+    are_small,
+    behind_guards,
+    has_handed_locks,
+    joined,
+    may_pull_up,
+    stays_apart,
+)
 from sql.planner.normal.subqueries import rows_of_exists, with_cast_inside
-from sql.planner.normal.with_queries import inlined, may_inline, with_effects_at_top
-from sql.planner.walk import has_effects, rewrite, walk, with_parts
+from sql.planner.normal.with_queries import (
+    inlined,
+    may_inline,
+    with_effects_at_top,
+    with_effects_once_a_run,
+)
+from sql.planner.walk import column_ids, has_effects, rewrite, walk, with_parts
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Set
 
     from sql.planner.estimates.estimate import ColumnOrigins
 
@@ -69,23 +83,25 @@ class _Normaliser:
         self._subqueries: dict[b.SubqueryExpr, b.SubqueryExpr] = {}
         """One that stands in several places is still one afterwards, and computed once."""
 
-    def plan(self, plan: Any, leeway: Leeway) -> Any:
-        """Return a logical node in normal form."""
+    def plan(self, plan: Any, leeway: Leeway, beside: Set[int] = frozenset()) -> Any:
+        """Return a logical node in normal form.
+
+        If it is part of a LATERAL query that may be merged, ``beside`` has the columns on its left.
+        """
         match plan:
             case b.ProjectPlan():
-                return self._project(plan, leeway)
+                return self._project(plan, leeway, beside)
             case b.FilterPlan():
-                source = self.plan(plan.input, leeway)
+                source = self.plan(plan.input, leeway, beside)
                 condition = self._condition(plan.condition)
                 return with_parts(plan, input=source, condition=condition) if condition else source
             case b.JoinPlan():
-                left = self.plan(plan.left, leeway.below(plan.kind in {"right", "full"}))
-                # Merged with the outer joins, it could call or lock for rows that they drop.
-                stays = (
-                    plan.lateral and type(plan.right) is b.ProjectPlan and has_effects(plan.right)
-                )
+                left = self.plan(plan.left, leeway.below(plan.kind in {"right", "full"}), beside)
+                stays = plan.lateral and stays_apart(plan.right)
                 below = Leeway.FIXED if stays else leeway.below(plan.kind in {"left", "full"})
-                right = self.plan(plan.right, below)
+                right = self.plan(
+                    plan.right, below, beside | column_ids(left) if plan.lateral else beside
+                )
                 condition = plan.condition and self._condition(plan.condition)
                 return joined(with_parts(plan, left=left, right=right, condition=condition))
             case b.GuardedPlan():
@@ -97,10 +113,10 @@ class _Normaliser:
             case b.LockPlan():
                 return with_lifted_locks(self._with_input(plan, Leeway.FIXED), leeway)
             case b.WithPlan():
-                return self._with(plan, leeway)
+                return self._with(plan, leeway, beside)
             case b.CteScan() if plan.cte_id in self._inlined:
                 query = inlined(plan, *self._inlined[plan.cte_id], self._new_column_id)
-                return self.plan(query, leeway)
+                return self.plan(query, leeway, beside)
             case b.CteScan():
                 return plan
             case b.WindowPlan():
@@ -141,17 +157,24 @@ class _Normaliser:
     def _subquery(self, subquery: b.SubqueryExpr) -> b.SubqueryExpr:
         if subquery.kind == "exists":
             rows = rows_of_exists(subquery.plan, self._origins)
-            return with_parts(subquery, plan=self.plan(rows, Leeway.FREE))
-        result = rewrite(subquery, lambda node: None if node is subquery else self._part(node))
+            result = with_parts(subquery, plan=self.plan(rows, Leeway.FREE))
+        else:
+            result = rewrite(subquery, lambda node: None if node is subquery else self._part(node))
+        if has_effects(result):
+            query = without_void_correlation(result.plan, self._origins)
+            result = with_parts(result, plan=with_effects_once_a_run(query, self._new_column_id))
         return result if self._is_plain else with_cast_inside(result, self._new_column_id)
 
-    def _project(self, plan: b.ProjectPlan, leeway: Leeway) -> Any:
-        is_pulled = not self._is_plain and may_pull_up(plan, leeway)
-        source = self.plan(plan.input, leeway if is_pulled else Leeway.FREE)
+    def _project(self, plan: b.ProjectPlan, leeway: Leeway, beside: Set[int]) -> Any:
+        is_pulled = (not self._is_plain or has_handed_locks(plan)) and may_pull_up(plan, leeway)
+        below = (leeway, beside) if is_pulled else (Leeway.FREE, frozenset[int]())
+        source = self.plan(plan.input, *below)
         expressions = rewrite(plan.expressions, self._part)
         if is_pulled and are_small(expressions):
-            self._pulled.update(zip([c.id for c in plan.columns], expressions, strict=True))
-            return source
+            made = behind_guards(expressions, source, beside) if beside else expressions
+            if made is not None:
+                self._pulled.update(zip([c.id for c in plan.columns], made, strict=True))
+                return source
         return self._kept(with_parts(plan, input=source, expressions=expressions))
 
     def _kept(self, plan: Any) -> Any:
@@ -160,7 +183,7 @@ class _Normaliser:
             self._pulled.pop(column.id, None)
         return plan
 
-    def _with(self, plan: b.WithPlan, leeway: Leeway) -> Any:
+    def _with(self, plan: b.WithPlan, leeway: Leeway, beside: Set[int]) -> Any:
         # A sub-query may stand in several places, and still reads once.
         readers = Counter(each.cte_id for each in set(walk(plan)) if type(each) is b.CteScan)
         kept = []
@@ -171,7 +194,7 @@ class _Normaliser:
             if is_in_place or may_inline(definition, count):
                 self._inlined[definition.cte_id] = definition, count
             elif count or definition.modifies:
-                kept.append(definition)
+                kept.append(without_void_correlation(definition, self._origins))
                 self.has_effectful_with |= not definition.modifies and has_effects(definition)
-        body = self.plan(plan.body, leeway)
+        body = self.plan(plan.body, leeway, beside)
         return b.WithPlan(tuple(kept), body) if kept else body

@@ -9,10 +9,17 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from sql.binder import bound as b
-from sql.planner.walk import Contents, rewrite, rewrite_sharing
+from sql.planner.walk import (
+    Contents,
+    free_columns,
+    free_ctes,
+    has_effects,
+    rewrite,
+    rewrite_sharing,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Set
 
 
 def may_inline(definition: b.CteDefinition, readers: int) -> bool:
@@ -43,23 +50,63 @@ def inlined(
     return b.ProjectPlan(plan, variables, scan.columns)
 
 
-def with_effects_at_top(statement: Any) -> Any:
-    """Move to the statement's top each WITH query that has effects and depends on no outer row.
+def with_effects_once_a_run(query: Any, new_id: Callable[[], int]) -> Any:
+    """Have the parts of a sub-query that name only its outer columns run once in each of its runs.
+
+    In ``(SELECT sum(t.a + (SELECT f(o.a))) FROM t)`` PostgreSQL calls ``f`` once for each row of
+    ``o``. So the inner sub-query becomes a WITH query, and that moves to the top of the outer one.
+    """
+    whole = Contents(query)
+    outer = whole.used - whole.produced
+    if not (outer and whole.has_effects and whole.has_subquery):
+        return query
+    made: dict[b.SubqueryExpr, b.SubqueryExpr] = {}
+
+    def change(node: Any) -> Any | None:
+        if type(node) is not b.SubqueryExpr:
+            return None
+        if node not in made:
+            named = free_columns(node.plan)
+            is_closed = free_ctes(node.plan).isdisjoint(whole.defined)
+            if named and named <= outer and is_closed and has_effects(node.plan):
+                made[node] = replace(node, plan=_as_with_query(node, new_id))
+            else:
+                made[node] = rewrite(node, lambda each: None if each is node else change(each))
+        return made[node]
+
+    changed = rewrite(query, change)
+    return with_effects_at_top(changed, outer) if Contents(changed).defined else query
+
+
+def _as_with_query(subquery: b.SubqueryExpr, new_id: Callable[[], int]) -> b.WithPlan:
+    plan = subquery.plan
+    if subquery.kind == "exists":
+        plan = b.ProjectPlan(plan.input if type(plan) is b.ProjectPlan else plan, (), ())
+    definition = b.CteDefinition(new_id(), "once", plan, plan.columns, materialized=True)
+    columns = tuple([replace(each, id=new_id()) for each in plan.columns])
+    scan = b.CteScan(definition.cte_id, definition.name, columns)
+    variables = tuple([b.ColumnVar(c.id, c.type, c.typmod) for c in columns])
+    return b.WithPlan((definition,), b.ProjectPlan(scan, variables, plan.columns))
+
+
+def with_effects_at_top(statement: Any, outer: Set[int] = frozenset()) -> Any:
+    """Move to a query's top each WITH query that has effects and names only ``outer`` columns.
 
     Such a query is computed once, even if it stands in a sub-query that runs for each row.
     """
     moved: dict[int, b.CteDefinition] = {}
+    outside = free_ctes(statement)
 
     def take(node: Any) -> Any | None:
         if type(node) is not b.WithPlan:
             return None
-        kept, has_effects = [], Contents(node).has_effects
+        kept, is_noticed = [], Contents(node).has_effects
         for written in node.definitions:
             definition = rewrite_sharing(written, take)
             contents = Contents(definition)
-            is_closed = contents.reads.keys() - contents.defined <= moved.keys()
+            is_closed = contents.reads.keys() - contents.defined <= moved.keys() | outside
             # Those without effects go along, because one with effects may read them.
-            if has_effects and is_closed and contents.used <= contents.produced:
+            if is_noticed and is_closed and contents.used - contents.produced <= outer:
                 moved[definition.cte_id] = definition
             else:
                 kept.append(definition)

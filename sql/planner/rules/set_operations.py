@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import takewhile
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, cast
 
 from sql.binder import bound as b
 from sql.binder.analysis.barriers import is_leakproof
@@ -24,10 +24,12 @@ from sql.executor.set_operations import (
 from sql.executor.sort import LockRowsNode, LockTarget
 from sql.executor.wrappers import ForeignLock
 from sql.planner.analysis.effects import may_run_ahead, with_readers_marked
+from sql.planner.analysis.fallible import may_fail
 from sql.planner.analysis.whole_groups import keeps_groups_whole
 from sql.planner.compiler.codegen import (
     condition_function,
     positions,
+    row_function,
 )
 from sql.planner.estimates import estimate as est
 from sql.planner.foreign import note_lock
@@ -234,6 +236,10 @@ def plan_lock(
     """Plan a locking clause."""
     below = _below_projection(plan)
     if below is not None:
+        if any(lock.wait == "skip" for lock in plan.locks):
+            self.passed_over[cast("b.LockPlan", below.input)] = _noticed(
+                below, needed | used_columns((*conditions,))
+            )
         return self.plan(below, conditions, needed, want)
     columns = {c.id for lock in plan.locks for c in lock.scan.columns}
     for lock in plan.locks:
@@ -266,10 +272,22 @@ def plan_lock(
         if absent.isdisjoint(free_columns(on))
     ]
     node = LockRowsNode(child, targets, recheck, matches)
+    if noticed := self.passed_over.get(plan):
+        row = positions(child.layout, "row")
+        node.select_list = code(row_function(noticed, row, self.plan_subquery))
     node.limit_count = self.calls.open_limits
     self.inherit(node, child)
     node.order = ()
     return node
+
+
+def _noticed(select: b.ProjectPlan, needed: set[int]) -> list[Any]:
+    """Return the parts of a select list that are computed, and may have an effect or fail."""
+    return [
+        each
+        for column, each in zip(select.columns, select.expressions, strict=True)
+        if is_volatile(each) or (column.id in needed and (has_subquery(each) or may_fail(each)))
+    ]
 
 
 def _is_drawn_once(condition: Any) -> bool:

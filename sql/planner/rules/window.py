@@ -16,9 +16,10 @@ from sql.planner.analysis.effects import may_run_ahead, wanted_calls
 from sql.planner.estimates import estimate as est
 from sql.planner.limits import FIRST_ROWS, MANY_ROWS, cost_of_share, estimated_count, push_estimate
 from sql.planner.plan import Want
+from sql.planner.rules.window_arguments import with_late_arguments
 from sql.planner.rules.windows import window_loop
 from sql.planner.walk import column_ids, has_subquery, is_volatile, used_columns
-from sql.types.catalog import INT2, INT4, INT8
+from sql.types.catalog import ANY, INT2, INT4, INT8
 
 if TYPE_CHECKING:
     from sql.executor.node import OrderKey, PlanNode
@@ -33,8 +34,9 @@ def plan_window(
     plan = replace(plan, calls=wanted_calls(plan.calls, conditions, needed))
     if not plan.calls:
         return self.plan(plan.input, conditions, needed, want)
+    plan, late = with_late_arguments(plan, self.new_column_id)
     partition = {e.id for e in plan.partition_by if isinstance(e, b.ColumnVar)}
-    own = column_ids(plan)
+    own = column_ids(plan) | late.keys()
     pushed = [
         c
         for c in conditions
@@ -42,6 +44,7 @@ def plan_window(
     ]
     kept = [c for c in conditions if c not in pushed]
     used = used_columns((plan.partition_by, plan.order_by, tuple(c for _, c in plan.calls)))
+    used |= used_columns(tuple(late.values())) & column_ids(plan.input)
     below = ((needed | used_columns(tuple(kept))) & column_ids(plan.input)) | used
     items = [b.SortItem(e) for e in plan.partition_by] + list(plan.order_by)
     keys = self.leading_keys(items)
@@ -69,7 +72,11 @@ def plan_window(
     elif not is_early and not plan.partition_by:
         node.startup_cost = child.total_cost
     _end_at(self, node, ranks, wanted)
-    return self.finish(node, kept)
+    if not late:
+        return self.finish(node, kept)
+    passed = [b.ColumnVar(column, ANY) for column in node.layout]
+    columns = (*node.layout, *late)
+    return self.finish(self.project(node, columns, [*passed, *late.values()]), kept)
 
 
 def _wanted_rows(

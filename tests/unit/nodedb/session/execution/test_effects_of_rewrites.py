@@ -1,0 +1,87 @@
+"""In every mode a statement has the locks, calls and errors that it has in PostgreSQL 15."""
+
+import pytest
+
+from tests.unit.nodedb.session.session_world import Sessions
+
+SCHEMA = """
+CREATE TABLE few (id int PRIMARY KEY, a int);
+CREATE TABLE many (id int PRIMARY KEY, a int);
+INSERT INTO few SELECT g, g % 3 FROM generate_series(0, 5) g;
+INSERT INTO many SELECT g, g % 4 FROM generate_series(0, 19) g;
+CREATE SEQUENCE drawn
+"""
+LOCKED = "(SELECT * FROM many FOR UPDATE) s"
+
+
+@pytest.fixture(params=["auto", "plain", "eager"])
+def users(request):
+    sessions = Sessions()
+    user, other = sessions.user(), sessions.user()
+    user.run(SCHEMA)
+    user.run(f"SET nodedb.strategies = {request.param}")
+    user.run("BEGIN")
+    other.run("BEGIN")
+    return user, other
+
+
+def _locked(other):
+    free = {row[0] for row in other.run("SELECT id FROM many FOR UPDATE SKIP LOCKED")}
+    return sorted(set(range(20)) - free)
+
+
+@pytest.mark.parametrize(
+    ("query", "locked"),
+    [
+        (f"few f LEFT JOIN {LOCKED} ON s.id = f.id WHERE f.id = 3", [3]),
+        (f"{LOCKED} RIGHT JOIN few f ON s.id = f.id WHERE f.id = 3", [3]),
+        (f"few f FULL JOIN {LOCKED} ON s.id = f.id WHERE f.id = 3", [3]),
+        (f"few f JOIN {LOCKED} ON s.id = f.id WHERE f.id = (SELECT 3)", [3]),
+        (f"few f LEFT JOIN few g USING (id) LEFT JOIN {LOCKED} ON s.id = g.id WHERE f.id = 3", [3]),
+        (f"few f LEFT JOIN (few g JOIN {LOCKED} USING (id)) USING (id) WHERE f.id = 3", [3]),
+        (
+            "few f, LATERAL (SELECT * FROM many WHERE id = f.id) s WHERE s.a + f.a < 2 FOR UPDATE",
+            [0, 4],
+        ),
+        ("few WHERE id = 0 OR id > ALL (SELECT id FROM many FOR UPDATE)", [0, 1, 2, 3, 4, 5]),
+    ],
+)
+def test_only_the_rows_that_are_asked_for_are_locked(users, query, locked):
+    user, other = users
+    user.run(f"SELECT FROM {query}")
+    assert _locked(other) == locked
+
+
+def test_a_row_that_is_passed_over_has_its_calls_in_turn(users):
+    user, other = users
+    other.run("SELECT FROM few WHERE id IN (1, 4) FOR UPDATE")
+    query = "SELECT id, id * 0 + nextval('drawn') FROM few ORDER BY id LIMIT 3"
+    assert user.run(f"{query} FOR UPDATE SKIP LOCKED") == [(0, 1), (2, 3), (3, 4)]
+    assert user.run("SELECT currval('drawn')") == [(4,)]
+
+
+def test_a_row_that_is_passed_over_has_its_subqueries_run(users):
+    user, other = users
+    other.run("SELECT FROM few WHERE id = 1 FOR UPDATE")
+    locking = "(SELECT a FROM many WHERE id = few.id + 10 FOR UPDATE)"
+    query = f"SELECT id, {locking} FROM few WHERE id < 3 FOR UPDATE SKIP LOCKED"
+    assert user.run(query) == [(0, 2), (2, 0)]
+    assert _locked(other) == [10, 11, 12]
+
+
+def test_a_row_that_is_passed_over_raises_its_error(users):
+    user, other = users
+    other.run("SELECT FROM few WHERE id = 1 FOR UPDATE")
+    assert user.fails("SELECT 10 / (id - 1) FROM few FOR UPDATE SKIP LOCKED").startswith("22012")
+
+
+@pytest.mark.parametrize(
+    ("subquery", "count"),
+    [
+        ("SELECT 6 / (t.id - 2) FROM many t WHERE t.id = nullif(f.id, 2)", 1),
+        ("SELECT t.a FROM many t WHERE t.id = nullif(f.id, 2) AND 6 / (t.id - 2) <> 1", 2),
+    ],
+)
+def test_a_correlated_in_computes_nothing_for_other_rows(users, subquery, count):
+    """PostgreSQL 18 joins such a sub-query, and may then fail. So the corpus cannot have it."""
+    assert users[0].run(f"SELECT count(*) FROM few f WHERE f.a IN ({subquery})") == [(count,)]
