@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 LEFT_OPEN: Final = "executor.left_open"
-"""In the cache: the operators that the execution has to close when it ends."""
+"""In the cache: the ``KeptRows`` that the execution has to close when it ends."""
 
 
 class KeptRows:
@@ -37,14 +37,14 @@ class KeptRows:
     async def extend(self, context: ExecutionContext, *, may_pause: bool) -> None:
         """Read one more batch, or all of them if the node cannot be left open."""
         cache = context.cache
-        left_open: list[RunningNode] | None = cache.get(LEFT_OPEN) if may_pause else None
+        left_open: list[KeptRows] | None = cache.get(LEFT_OPEN) if may_pause else None
         slots, cache[SLOTS] = cache.get(SLOTS, {}), self._slots
         try:
             with alone(context):
                 if self._operator is None:
                     self._operator = self._node.open(context)
                     if left_open is not None:
-                        left_open.append(self._operator)
+                        left_open.append(self)
                 while batch := await self._operator.next_batch():
                     self._meter.add(batch)
                     self.rows += batch
@@ -53,13 +53,15 @@ class KeptRows:
                         return
             self.is_complete = True
         except BaseException:
-            self._start_over()
+            self.close()  # If the error is dropped, the next reader must meet it again.
             raise
         finally:
             cache[SLOTS] = slots
 
-    def _start_over(self) -> None:
-        """Forget all rows. If the error is dropped, the next reader must meet it again."""
+    def close(self) -> None:
+        """Stop a node that has not ended, and forget its rows. A later reader begins anew."""
+        if self.is_complete:
+            return
         if self._operator is not None:
             self._operator.close()
         self._operator, self.rows = None, []

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any, Literal, NamedTuple, Protocol
 from sql.executor.cte import WithNode
 from sql.executor.explaining.explain import tree_lines
 from sql.executor.explaining.options import ExplainOptions
-from sql.executor.kept_rows import LEFT_OPEN
+from sql.executor.kept_rows import LEFT_OPEN, KeptRows
 from sql.executor.node import BATCH_ROWS, SLOTS, PlanNode, RunningNode
 from sql.executor.pace import Pace, paced
 from sql.executor.writes.instead import RuleNode
@@ -220,7 +220,7 @@ class Execution:
     def __init__(self, plan: PhysicalPlan, context: ExecutionContext, root: PlanNode) -> None:
         context.cache.setdefault(SLOTS, {})
         self._context = context
-        self._left_open: list[RunningNode] = []
+        self._left_open: list[KeptRows] = []
         context.cache.setdefault(LEFT_OPEN, self._left_open)
         self._modify = _modifying_node(plan.root)
         self._operator: RunningNode = root.open(context)

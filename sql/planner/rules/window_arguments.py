@@ -42,12 +42,27 @@ def with_late_arguments(
             continue
         value, default = call.args[0], call.args[2:]
         used = {n.id: n for n in walk(value) if type(n) is b.ColumnVar and n.id in own}
+        is_null_without_row = not default and _passes_nulls(value, own)
         value = substitute(value, {each.id: fetched(call, each) for each in used.values()})
+        if is_null_without_row:
+            late[column.id] = value
+            continue
         # It is true if there is such a row, false for the default, and NULL for a NULL offset.
         has_row = fetched(call, b.Const(value=True, type=BOOL), *_FALSE[: len(default)])
-        whens = (has_row, value), *[(b.BoolExpr("not", (has_row,), BOOL), d) for d in default]
-        late[column.id] = b.CaseExpr(None, whens, None, call.type)
+        whens: list[tuple[Any, Any]] = [(has_row, value)]
+        whens += [(b.BoolExpr("not", (has_row,), BOOL), each) for each in default]
+        late[column.id] = b.CaseExpr(None, tuple(whens), None, call.type)
     return (replace(plan, calls=tuple(calls)) if late else plan), late
+
+
+def _passes_nulls(value: Any, own: set[int]) -> bool:
+    """Tell whether an expression computes nothing if its columns, all of them ``own``, are NULL."""
+    match value:
+        case b.CallExpr() if value.function.strict:
+            args = [each for each in value.args if type(each) not in {b.Const, b.ParameterRef}]
+            return bool(args) and all(_passes_nulls(each, own) for each in args)
+        case _:
+            return type(value) is b.ColumnVar and value.id in own
 
 
 def _is_late(call: b.WindowCall) -> bool:

@@ -73,3 +73,16 @@ create function quotients() returns setof int language sql as 'select 100 / (g -
 select quotients() limit 2;
 select quotients();
 select * from quotients() limit 2;
+
+-- An ANY that goes on later still reads the rows as they were
+create table long (id int primary key, a int);
+insert into long select g, g from generate_series(1, 3000) g;
+with done as (update long set a = -1 where id % 500 = 0 and (id <= any (select a from long) or id = 0) returning id) select count(*), sum(id) from done;
+begin;
+declare later scroll cursor for select g, g <= any (select a from long) from generate_series(1, 3001, 999) g;
+fetch 1 from later;
+delete from long;
+fetch all from later;
+fetch first from later;
+fetch last from later;
+rollback;
