@@ -248,7 +248,6 @@ PAST_READERS: Final = Feature(22, "0.7.0")
 VERSIONED_CTIDS: Final = Feature(22, "0.7.0")
 """A ``ctid`` names a version of its row, and a row's stamp may have that version's serial."""
 CORRECTED_EXPRESSIONS: Final = Feature(22, "0.7.0")
-"""Stored keys have PostgreSQL's collations of inlined functions and anonymous rows, its letters in
-trigrams, and its Turkish cases in regular expressions."""
+"""Stored keys have PostgreSQL's collations of inlined bodies and rows, trigrams and Turkish i."""
 ORDERED_RAISE: Final = Feature(22, "0.7.0")
 """The log refuses a join or a catalog change that was checked before the version was raised."""

@@ -62,6 +62,7 @@ class RunningTransactions(Protocol):
     locks: LockTable
     may_stage: Callable[[], bool]
     cluster_version: Callable[[], int]
+    storage_since: Callable[[int], int]
     may_write_chunks: Callable[[], bool]
     memory: NodeMemory
     moves: Moves

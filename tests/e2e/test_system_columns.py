@@ -140,7 +140,6 @@ def test_a_purge_in_two_transactions_keeps_a_renewed_row(node: NodeProcess) -> N
     [
         ("", "ALTER TABLE changed ADD PRIMARY KEY (id)", "55000"),
         ("PRIMARY KEY", "ALTER TABLE changed DROP CONSTRAINT changed_pkey", "55000"),
-        ("PRIMARY KEY", "CREATE TABLE heir () INHERITS (changed)", "55000"),
         ("PRIMARY KEY", "ALTER TABLE changed SET (distribution = 'hash')", "40001"),
     ],
 )
@@ -154,6 +153,22 @@ def test_a_purge_by_ctids_from_before_a_new_layout_fails(
     with pytest.raises(psycopg.Error) as raised:
         query(node, "DELETE FROM changed WHERE ctid NOT IN (TABLE keepers)")
     assert raised.value.sqlstate == sqlstate
+
+
+def test_two_locks_of_one_table_do_not_mix_their_versions(node: NodeProcess) -> None:
+    make_counter(node)
+    twice = """WITH l AS MATERIALIZED (SELECT xmin AS seen FROM counter FOR UPDATE)
+        SELECT id FROM counter, l WHERE xmin = seen FOR UPDATE OF counter"""
+    with node.connect() as first, node.connect() as second, ThreadPoolExecutor() as pool:
+        first.execute("BEGIN; UPDATE counter SET n = n")
+        second.execute("BEGIN")  # Otherwise the server runs the statement again.
+        waiting = pool.submit(one, second, twice)
+        wait_for(lambda: query(node, WAITING), 30, "a wait")
+        first.execute("COMMIT")
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            waiting.result()
+        second.execute("ROLLBACK")
+        assert one(second, twice) == (1,)
 
 
 def test_who_has_waited_for_a_row_gets_its_new_ctid(node: NodeProcess) -> None:

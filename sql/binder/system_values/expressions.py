@@ -172,9 +172,9 @@ def _of_versions(
             unchanged += _only_with_zero(pair, marks)
         if not all(each and each.sources for each in marks):
             flow.found.probed |= mark.sources
-        tests = (is_unrenewed(flow, each) for own in filter(None, marks) for each in own.direct)
-        if len(locked := list(filter(None, tests))) == 1:  # Two may have changed together.
-            unchanged += locked
+        locked = [s for m in filter(None, marks) for s in m.sources if s.scan in flow.facts.locked]
+        if len(locked) == 1 and locked[0] in mark.direct:  # Another lock may have the new ctid.
+            unchanged += filter(None, (is_unrenewed(flow, locked[0]),))
     if not unchanged:
         return test
     tests = (b.BooleanTestExpr(each, "false", is_equal, BOOL) for each in unchanged)

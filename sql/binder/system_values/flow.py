@@ -34,6 +34,8 @@ class PlanFacts:
         """By the ids of their columns."""
         self.locked: dict[b.Scan, Moment] = {}
         """The scans whose rows are checked again after a wait, and whose lock that is."""
+        self.lockers: dict[b.Scan, int] = {}
+        """For each of those, the ``id`` of the node that locks it."""
         self.definitions: dict[int, b.CteDefinition] = {}
         self._copies: dict[int, list[b.OutputColumn]] = {}
         for node in walk(plan):
@@ -41,8 +43,10 @@ class PlanFacts:
                 self.scans.update((column.id, node) for column in node.columns)
             elif isinstance(node, _CHANGES):
                 self.locked[node.scan] = "changed"
+                self.lockers[node.scan] = id(node)
             elif type(node) is b.LockPlan:
                 self.locked.update((lock.scan, "locked") for lock in node.locks)
+                self.lockers.update((lock.scan, id(node)) for lock in node.locks)
             elif type(node) is b.CteDefinition:
                 self.definitions[node.cte_id] = node
             elif type(node) is b.ProjectPlan:

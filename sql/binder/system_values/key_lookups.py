@@ -61,7 +61,7 @@ def by_keys(flow: ValueFlow, condition: BoundExpr) -> BoundExpr:
     if type(condition) is BoolExpr and condition.kind == "and":
         operands = tuple([by_keys(flow, each) for each in condition.operands])
         found = None if operands == condition.operands else replace(condition, operands=operands)
-    elif type(condition) is CallExpr and len(condition.args) == 2:
+    elif type(condition) is CallExpr:
         if condition.function in _BOUNDED:
             found = _bounded(flow.state, condition, _BOUNDED[condition.function])
         elif condition.operator is not None and condition.operator.comparison == "=":
@@ -132,8 +132,8 @@ def _equal(flow: ValueFlow, condition: CallExpr, side: int) -> BoundExpr | None:
 
 def _bounded(state: BindState, condition: CallExpr, comparison: str) -> BoundExpr | None:
     """Add what spares the scan: a test of the bound alone, and a range of an integer key."""
-    ctid, value = condition.args
-    if type(ctid) is not CallExpr or not _may_repeat(value):
+    ctid, value, _ = condition.args
+    if type(ctid) is not CallExpr or len(ctid.args) < 2 or not _may_repeat(value):
         return None
     tests: list[BoundExpr] = [CallExpr(calls.LEAVES_ROWS[comparison], (value,), BOOL)]
     if (

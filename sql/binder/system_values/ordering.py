@@ -52,8 +52,13 @@ def _is_key_in_order(table: Table) -> bool:
     return has_rowid(table) or bool(calls.integer_key(table) and (key.sequence_id or key.identity))
 
 
+def _tables(flow: ValueFlow, mark: Mark) -> list[Table]:
+    found = {each.id: each for source in mark.sources for each in tables_of(flow, source)}
+    return list(found.values())
+
+
 def _has_ordered_keys(flow: ValueFlow, mark: Mark) -> bool:
-    tables = {each.id: each for source in mark.sources for each in tables_of(flow, source)}.values()
+    tables = _tables(flow, mark)
     return all(map(has_rowid if len(tables) > 1 else _is_key_in_order, tables))
 
 
@@ -84,11 +89,11 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
     assert mark is not None
     is_read = [each is not None and bool(each.sources) for each in marks]
     if all(is_read) and not is_by_value(flow, mark):
-        args = (each for ctid in call.args for each in (ctid, _rechecked_rank(flow, ctid, mark)))
+        pairs = (each for ctid in call.args for each in (ctid, _rechecked_rank(flow, ctid, mark)))
         function = write_order.comparison(
             comparison, has_ordered_keys=_has_ordered_keys(flow, mark)
         )
-        found = b.CallExpr(function, tuple(args), BOOL, span=call.span)
+        found = b.CallExpr(function, tuple(pairs), BOOL, span=call.span)
         flow.fallible.add(id(found))
         return found
     if not all(is_read):
@@ -99,7 +104,10 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
         return call
     left, right = call.args if first > second else call.args[::-1]
     function = calls.BOUNDED[comparison if first > second else _FLIPPED[comparison]]
-    return b.CallExpr(function, (flow.address(left), right), BOOL, span=call.span)
+    tables = _tables(flow, mark)
+    by_key = len(tables) == 1 or all(map(has_rowid, tables))
+    args = flow.address(left) if by_key else flow.bare(left), right, b.Const(by_key, BOOL)
+    return b.CallExpr(function, args, BOOL, span=call.span)
 
 
 def note_bound(flow: ValueFlow, mark: Mark) -> None:

@@ -64,9 +64,29 @@ def read_column(flow: ValueFlow, call: b.CallExpr) -> b.BoundExpr | None:
         is_cmax = type(last) is b.ColumnVar and last.name == "cmax"
         return flow.wrapping(refused(call, "cmax" if is_cmax else function.name, "reading"), call)
     if function is calls.XMIN and scan is not None and (when := flow.facts.locked.get(scan)):
-        call = replace(call, function=of_row(calls.LOCKED_XMIN[when], scan).function)
+        call = _after_lock(flow, call, calls.LOCKED_XMIN[when], scan)
     found: b.BoundExpr = flow.marked(call, Mark("xmin"))
     return found
+
+
+def _after_lock(flow: ValueFlow, call: b.CallExpr, function: Function, scan: b.Scan) -> b.CallExpr:
+    """Read a column of the version that a scan's lock has returned.
+
+    The store does not tell two FOR UPDATEs of one table apart, nor two writes. So a row that has
+    changed fails there.
+    """
+    facts, snapshot = flow.facts, flow.state.catalog.snapshot
+    call, when = replace(call, function=of_row(function, scan).function), facts.locked[scan]
+    is_contested = any(
+        facts.lockers[other] != facts.lockers[scan]
+        and calls.root_id(snapshot, other.table) == calls.root_id(snapshot, scan.table)
+        for other, its in facts.locked.items()
+        if its == when
+    )
+    if not is_contested:
+        return call
+    args = call, of_row(calls.IS_UNRENEWED[when], scan)
+    return b.CallExpr(shown_ctids.UNCONTESTED[call.type], args, call.type)
 
 
 def _table_of(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> Table | None:
@@ -90,7 +110,7 @@ def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr
         assert type(last) is b.ColumnVar
         address = of_scan(calls.ADDRESS, scan, last.qualifier, "ctid", call.span)
         if when := flow.facts.locked.get(scan):
-            value = replace(call, function=of_row(calls.LOCKED_CTID[when], scan).function)
+            value = _after_lock(flow, call, calls.LOCKED_CTID[when], scan)
     if source in known.sought:
         copy = b.CallExpr(calls.in_form_of(call.function, calls.MAY_BE_COPY), call.args, BOOL)
         value = b.CallExpr(shown_ctids.SOUGHT, (root_of(source), value, copy), TID)

@@ -22,7 +22,7 @@ from sql.errors import (
 from sql.functions.columns.row_addresses import address_of, number_at, number_near
 from sql.functions.columns.system_columns import identity_at, map_key, row_facts, stable_function
 from sql.types.array import ArrayValue
-from sql.types.catalog import BOOL, TID
+from sql.types.catalog import BOOL, TID, XID
 from sql.types.scalar_text import tid_in, tid_out
 from sql.types.weak_cache import weak_cache
 
@@ -73,20 +73,19 @@ def _note(context: ExecutionContext, root_id: int, ctid: Tid, side: bytes, other
 
 def _check_given(context: ExecutionContext, root_id: int, tid: Tid) -> None:
     members, has_copies = _members(context, root_id)
-    if (number := number_at(tid)) is None or not members:
+    if (number := number_at(tid)) is None or not has_copies:
         return
     fitting = next((each for each in members if identity_at(context, each.id, number)), None)
     if fitting is None:
         raise ObjectNotInPrerequisiteState(
             f'ctid {tid_out(tid)} fits no key of table "{members[0].name}"',
-            detail="It is of another table, or from before a change of the key or of inheritance.",
+            detail="It is of another table, or from before a change of the primary key.",
             hint=_SELECT_AGAIN,
         )
     if fitting is not members[0]:  # The next value is probably of the same member.
         members.remove(fitting)
         members.insert(0, fitting)
-    if has_copies:
-        _note(context, root_id, tid, _GIVEN, _COPY)
+    _note(context, root_id, tid, _GIVEN, _COPY)
 
 
 async def _given(context: ExecutionContext, root_id: int, value: Datum) -> Datum:
@@ -131,6 +130,17 @@ def membership() -> Function:
     return stable_function("is_among", BOOL, is_among)
 
 
+async def _uncontested(_: ExecutionContext, value: Datum, is_unrenewed: bool) -> Datum:  # noqa: FBT001
+    if not is_unrenewed:
+        raise SerializationFailure(
+            "could not read a system column due to concurrent update",
+            hint="Try again, or lock each table in only one place of the statement.",
+        )
+    return value
+
+
+UNCONTESTED: Final = {each: stable_function("version", each, _uncontested) for each in (TID, XID)}
+"""``f(value, is_unrenewed)`` returns a ctid or an xmin, or raises 40001."""
 SHOWN: Final = stable_function("ctid", TID, _shown)
 """``f(ctid)`` returns the ctid, and ensures that it will still name its row after the commit."""
 IS_GIVEN: Final = stable_function("is_given", BOOL, _is_given, strict=False)

@@ -14,9 +14,8 @@ from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, cast
 from zlib import crc32
 
-from sql.catalog.inheritance.hierarchy import Hierarchy, ancestor_ids
 from sql.catalog.keys import has_rowid, row_identity
-from sql.errors import FeatureNotSupported, ProgramLimitExceeded
+from sql.errors import FeatureNotSupported
 from sql.functions.columns import row_addresses as addresses
 from sql.functions.registry import Function
 from sql.types.array import ArrayValue
@@ -38,10 +37,8 @@ UPDATE or a DELETE has, or the last one."""
 _AFTER_LOCKS: Final[tuple[Moment, ...]] = ("locked", "changed")
 _FIRST_ROW_ID: Final = 1 << 64
 """Row ids are numbered from here, so that they are not taken for a key that has replaced them."""
-_MEMBER_BYTES: Final = 4
-_ZONE_COUNT: Final = 4093
-"""The members of a hierarchy append different numbers to their integer keys."""
-_ZONE_BITS: Final = _ZONE_COUNT.bit_length()
+_TABLE_STEP: Final = 0x85EBCA6B
+"""Tables add different multiples to a serial, so equal keys of one commit get different ctids."""
 _BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
 FIRST_XID: Final = 3
 _XID_COUNT: Final = (1 << 31) - FIRST_XID
@@ -153,82 +150,33 @@ def map_key(root: int, ctid: Tid) -> bytes:
     return root.to_bytes(8, "big") + b"%x,%x." % ctid
 
 
-def _lender(context: ExecutionContext, table: Table) -> Table:
-    """Return the table whose key gives the rows of a table their ctids."""
-    while table.parent_ids and lends_ctids(parent := _table(context, table.parent_ids[0])):
-        table = parent
-    return table
-
-
-def _zone_numbers(context: ExecutionContext, top: Table) -> dict[int, int]:
-    """Return a different number for each member of the hierarchies that a table is in."""
-    snapshot = context.catalog.snapshot
-    above = (_table(context, each) for each in ancestor_ids(snapshot, top))
-    roots = tuple(sorted(each.id for each in above if not each.parent_ids))
-    if (found := context.cache.get((_zone_numbers, roots))) is None:
-        members = (m for root in roots for m in Hierarchy(snapshot, _table(context, root)).members)
-        lenders = {_lender(context, each).id for each in members if integer_key(each)}
-        found, taken = {}, set()
-        if len(lenders) >= _ZONE_COUNT:
-            raise ProgramLimitExceeded(
-                f'table "{top.name}" has too many relatives for their rows to have different ctids',
-                hint="Name the row by its key.",
-            )
-        for each in sorted(lenders | {top.id}):
-            number = each % _ZONE_COUNT
-            while number in taken:
-                number = (number + 1) % _ZONE_COUNT
-            taken.add(number)
-            found[each] = 1 + number
-        context.cache[_zone_numbers, roots] = found
-    return cast("dict[int, int]", found)
-
-
 class _Numbering(NamedTuple):
-    """An integer key of so many ``bits`` has the number ``(key << shift) + start``."""
+    """An integer key of so many ``bits`` has the number ``key + start``."""
 
     table: Table
-    bits: int = 0
-    shift: int = 0
-    start: int = 0
+    bits: int
+    start: int
 
     def key_near(self, number: int) -> int:
-        """Return the key that has a number, or else one beside it."""
+        """Return the key that has a number, or else the nearest one."""
         limit = 1 << self.bits - 1
-        return max(-limit, min(number - self.start >> self.shift, limit - 1))
-
-
-def _new_numbering(context: ExecutionContext, table: Table) -> _Numbering:
-    key_type, top = integer_key(table), _lender(context, table)
-    if key_type is None:
-        return _Numbering(table)
-    bits = _BITS[key_type]
-    if has_rowid(top):
-        return _Numbering(table, bits, 0, _FIRST_ROW_ID)  # Row ids differ among all tables.
-    if not top.parent_ids:
-        return _Numbering(table, bits, _ZONE_BITS if top.inheritor_ids else 0)
-    zone = _zone_numbers(context, top).get(top.id, 1 + top.id % _ZONE_COUNT)
-    return _Numbering(table, bits, _ZONE_BITS, zone)
+        return max(-limit, min(number - self.start, limit - 1))
 
 
 def _numbering(context: ExecutionContext, table_id: int) -> _Numbering:
     if (found := context.cache.get((_numbering, table_id))) is None:
-        found = _new_numbering(context, _table(context, table_id))
-        context.cache[_numbering, table_id] = found
+        table = _table(context, table_id)
+        key_type = integer_key(table)
+        bits, start = _BITS[key_type] if key_type else 0, _FIRST_ROW_ID * has_rowid(table)
+        found = context.cache[_numbering, table_id] = _Numbering(table, bits, start)
     return cast("_Numbering", found)
 
 
-def _member_suffix(table: Table) -> bytes:
-    """Return what tells a packed key from the same key in another member of a hierarchy."""
-    is_member = table.parent_ids or table.inheritor_ids
-    return table.id.to_bytes(_MEMBER_BYTES, "big") if is_member else b""
-
-
 def _number(context: ExecutionContext, table_id: int, identity: Row) -> int:
-    table, bits, shift, start = _numbering(context, table_id)
+    table, bits, start = _numbering(context, table_id)
     if bits:
-        return cast("int", (identity[0] << shift) + start)
-    packed = row_facts(context).packed_key(table, identity) + _member_suffix(table)
+        return cast("int", identity[0] + start)
+    packed = row_facts(context).packed_key(table, identity)
     return addresses.END_NUMBER + int.from_bytes(packed, "big")
 
 
@@ -243,7 +191,8 @@ async def _ctid(when: Moment, context: ExecutionContext, table_id: int, *key: Da
     serial = await row_facts(context).serial(table, key, when)
     if serial is None:
         return None
-    return addresses.address_of(_number(context, table_id, _identity(table, key)), serial)
+    number = _number(context, table_id, _identity(table, key))
+    return addresses.address_of(number, serial + table_id * _TABLE_STEP & 0xFFFFFFFF)
 
 
 async def _address(context: ExecutionContext, table_id: int, *identity: Datum) -> Tid:
@@ -265,9 +214,7 @@ def _unpacked(context: ExecutionContext, table: Table, number: int) -> Row | Non
     if number <= 0:
         return None
     data = number.to_bytes((number.bit_length() + 7) // 8, "big")
-    if not data.endswith(suffix := _member_suffix(table)):
-        return None
-    return row_facts(context).unpacked_key(table, data.removesuffix(suffix))
+    return row_facts(context).unpacked_key(table, data)
 
 
 def identity_at(context: ExecutionContext, table_id: int, number: int) -> Row | None:
@@ -294,11 +241,13 @@ def _nearest_key(context: ExecutionContext, table_id: int, tid: Tid) -> int:
     return _numbering(context, table_id).key_near(addresses.number_near(tid))
 
 
-def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid) -> bool:
+def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid, by_key: bool) -> bool:  # noqa: FBT001
     if addresses.is_page(ctid):  # A UNION may have put plain values among the ctids.
         return holds(ctid, bound)
     if addresses.is_page(bound):
         return holds(addresses.side_of_rows(bound), 0)
+    if not by_key:
+        return holds(ctid, bound)
     # A row at the bound stays there when it is updated, so paging meets it once.
     return holds(addresses.number_near(ctid), addresses.number_near(bound))
 
@@ -431,10 +380,13 @@ OF_CATALOGS: Final = {
 }
 """``f(columns...)``: the system columns of a row of a system catalog, which has no versions."""
 BOUNDED: Final = {
-    comparison: Function(0, f"ctid_{name}", (TID, TID), BOOL, partial(_is_bounded, holds))
+    comparison: Function(0, f"ctid_{name}", (TID, TID, BOOL), BOOL, partial(_is_bounded, holds))
     for comparison, (name, holds) in _ORDERS.items()
 }
-"""``f(ctid, bound)`` for each comparison by order, where the bound may name a page."""
+"""``f(ctid, bound, by_key)`` for each comparison by order, where the bound may name a page.
+
+``by_key`` is false where rows of several tables may have the same key.
+"""
 LEAVES_ROWS: Final = {
     comparison: Function(0, f"any_ctid_{name}", (TID,), BOOL, partial(_leaves_rows, holds))
     for comparison, (name, holds) in _ORDERS.items()

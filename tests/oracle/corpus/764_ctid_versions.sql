@@ -109,3 +109,16 @@ CREATE TABLE filled (id serial PRIMARY KEY, n int);
 INSERT INTO filled (n) SELECT 0 FROM generate_series(1, 50);
 DO $$ DECLARE last tid := '(0,0)'; page tid[]; BEGIN LOOP page := ARRAY(SELECT ctid FROM filled WHERE ctid > last AND n = 0 ORDER BY ctid LIMIT 7); EXIT WHEN cardinality(page) = 0; UPDATE filled SET n = n + 1 WHERE ctid = ANY (page); last := page[cardinality(page)]; END LOOP; END $$;
 SELECT n, count(*) FROM filled GROUP BY 1;
+-- So do changes of inheritance.
+CREATE TABLE elder (id int PRIMARY KEY);
+CREATE TABLE heir (id int PRIMARY KEY);
+INSERT INTO elder VALUES (1), (4096);
+INSERT INTO heir VALUES (2);
+CREATE TABLE places AS SELECT tableoid AS owner, ctid AS place FROM elder WHERE id > 1 UNION ALL SELECT tableoid, ctid FROM heir UNION ALL SELECT tableoid, ctid FROM paired;
+ALTER TABLE heir INHERIT elder;
+SELECT id FROM elder WHERE (tableoid, ctid) IN (TABLE places) ORDER BY 1;
+ALTER TABLE heir NO INHERIT elder;
+SELECT id FROM heir WHERE (tableoid, ctid) IN (TABLE places);
+SELECT count(*) FROM (SELECT ctid FROM elder UNION ALL SELECT place FROM places) s;
+CREATE VIEW later_heirs AS SELECT id FROM heir WHERE ctid > '(0,0)';
+TABLE later_heirs;
