@@ -25,14 +25,19 @@ class KeptRows:
 
     __slots__ = ("_meter", "_node", "_operator", "_slots", "is_complete", "rows")
 
-    def __init__(self, node: PlanNode, context: ExecutionContext) -> None:
+    def __init__(self, node: PlanNode, context: ExecutionContext, *, shares_slots: bool) -> None:
         self.rows: list[Row] = []
         self.is_complete = False
         self._node = node
         self._operator: RunningNode | None = None
         self._meter = RowMeter(context)
-        self._slots = dict(context.cache.get(SLOTS, ()))
-        """Its own, because it may go on in another lane than the one in which it began."""
+        slots = context.cache.get(SLOTS, {})
+        self._slots = slots if shares_slots else dict(slots)
+        """Its own, because it may go on in another lane than the one in which it began.
+
+        But all readers of a WITH query drive the same operators, which need the same slots
+        whoever asks for rows. No such reader changes lanes.
+        """
 
     async def extend(self, context: ExecutionContext, *, may_pause: bool) -> None:
         """Read one more batch, or all of them if the node cannot be left open."""

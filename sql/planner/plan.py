@@ -550,6 +550,7 @@ class Planner:
         is_read = expression.kind == "array" or (expression.kind == "all" and not contents.has_lock)
         mark_drained(node, is_drained=is_read or hash_keys is not None)
         result.may_pause = contents.reads.keys() <= contents.defined | self.lasting_ctes
+        result.shares_slots = not contents.reads.keys() <= contents.defined
         result.few &= not self.avoids(SHORTCUTS)
         result.number = len(self.sub_plans) + 1
         self.sub_plans[id(expression)] = result

@@ -127,6 +127,7 @@ class SubPlan:
         "node",
         "number",
         "outer_columns",
+        "shares_slots",
         "test",
         "tests_async",
     )
@@ -158,6 +159,8 @@ class SubPlan:
             self._shared = SubPlan, self.columns[0].id
         self.may_pause = True
         """Whether it can go on later. The WITH query of a sub-query around it may have ended."""
+        self.shares_slots = False
+        """Whether it reads a WITH query from outside, which other readers may have begun."""
         self.number = 0
         self.outer_columns: tuple[int, ...] | None = None
         """The slots that decide its value, once it is known to run ahead (``SubqueriesAhead``)."""
@@ -415,5 +418,6 @@ class SubPlan:
         key = self._shared or (KeptRows, self)
         kept: KeptRows | None = context.cache.get(key)
         if kept is None:
-            kept = context.cache[key] = KeptRows(self.node, context)
+            kept = KeptRows(self.node, context, shares_slots=self.shares_slots)
+            context.cache[key] = kept
         return kept

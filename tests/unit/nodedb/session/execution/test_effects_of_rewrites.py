@@ -85,3 +85,27 @@ def test_a_row_that_is_passed_over_raises_its_error(users):
 def test_a_correlated_in_computes_nothing_for_other_rows(users, subquery, count):
     """PostgreSQL 18 joins such a sub-query, and may then fail. So the corpus cannot have it."""
     assert users[0].run(f"SELECT count(*) FROM few f WHERE f.a IN ({subquery})") == [(count,)]
+
+
+SERIES = "w AS (SELECT id, g FROM many, generate_series(1, id * 10) g)"
+NESTED = (
+    "w AS (WITH a AS MATERIALIZED (SELECT generate_series(1, 3000) g)"
+    " SELECT g FROM a UNION ALL SELECT g + 5000 FROM a)"
+)
+
+
+@pytest.mark.parametrize(
+    ("definition", "value", "total"),
+    [
+        (SERIES, "sum(g) FROM w WHERE g < ANY (SELECT g FROM w)", 124260),
+        (
+            SERIES,
+            "sum(g) FROM w WHERE g + 150 = ANY (ARRAY(SELECT g FROM w WHERE random() < 2))",
+            13850,
+        ),
+        (SERIES, "(5 < ANY (SELECT g FROM w))::int + (SELECT sum(g) FROM w)", 124451),
+        (NESTED, "(5 < ANY (SELECT g FROM w))::int + (SELECT sum(g) FROM w)", 24003001),
+    ],
+)
+def test_a_subquery_takes_turns_with_other_readers_of_a_with_query(users, definition, value, total):
+    assert users[0].run(f"WITH {definition} SELECT {value}") == [(total,)]
