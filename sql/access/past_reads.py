@@ -13,6 +13,7 @@ from sql.catalog.catalog import VirtualTable
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Database, Role, Schema, Sequence, Table, View
 from sql.catalog.descriptors.routines import Routine
+from sql.catalog.inheritance.hierarchy import ancestor_ids
 from sql.catalog.newer_roles import PG_READ_PAST
 from sql.catalog.row_security import is_restricted
 from sql.errors import InsufficientPrivilege
@@ -59,6 +60,17 @@ def guarded_table(
         hidden = {number for number in relation_ids if not _is_open(catalog, number)}
         if hidden:
             return next((each for each in tables if each.id in hidden), tables[0])
+    return None
+
+
+def closed_table(catalog: SessionCatalog, relation_ids: Collection[int]) -> Table | None:
+    """Return a table that the user may not read whole, by itself or as a partition."""
+    snapshot = catalog.snapshot
+    for table in filter(None, map(snapshot.table, relation_ids)):
+        ancestors = filter(None, map(snapshot.table, ancestor_ids(snapshot, table)))
+        ways = (table, *(each for each in ancestors if each.partitioning is not None))
+        if not any(_is_open(catalog, way.id) and not is_restricted(catalog, way) for way in ways):
+            return table
     return None
 
 

@@ -109,3 +109,35 @@ def test_without_a_later_grant_such_a_role_is_refused_only_what_is_guarded(node)
             with pytest.raises(errors.InsufficientPrivilege, match="read the past of"):
                 admin.execute(text)
         admin.rollback()
+
+
+@pytest.mark.usefixtures("then")
+@pytest.mark.parametrize(
+    ("closing", "opening"),
+    [
+        ("", "GRANT audit TO ann"),
+        ("", "GRANT SELECT ON pin TO ann"),
+        ("GRANT SELECT (id) ON pin TO ann", "GRANT SELECT (code) ON pin TO ann"),
+        (
+            "GRANT SELECT ON pin TO ann; ALTER TABLE pin ENABLE ROW LEVEL SECURITY",
+            "ALTER ROLE ann BYPASSRLS",
+        ),
+    ],
+)
+def test_a_grant_during_a_block_opens_no_older_rows(node, closing, opening):
+    admin, reader = node.connect(), node.connect()
+    admin.execute(f"""CREATE TABLE pin (id int PRIMARY KEY, code text);
+        INSERT INTO pin VALUES (1, 'secret'); CREATE ROLE audit; GRANT SELECT ON pin TO audit;
+        CREATE TABLE parted (a int) PARTITION BY LIST (a); GRANT SELECT ON parted TO ann;
+        CREATE TABLE part PARTITION OF parted DEFAULT; {closing}""")
+    [(moment,)] = admin.execute("SELECT clock_timestamp()::text FROM pg_sleep(0.01)")
+    past = "SELECT now() > %s::timestamptz + '2 ms'"
+    wait_for(lambda: admin.execute(past, [moment]).fetchone()[0], 5, "the next millisecond")
+    reader.execute(f"BEGIN AS OF SYSTEM TIME '{moment}'; SET LOCAL ROLE ann; TABLE plain")
+    admin.execute(f"UPDATE pin SET code = 'xxxx'; {opening}")
+    assert reader.execute("TABLE plain").fetchall() == [(1,)]
+    assert reader.execute("TABLE parted").fetchall() == []
+    with pytest.raises(errors.SerializationFailure, match="change of privileges"):
+        reader.execute("SELECT code FROM pin WHERE id = 1")
+    reader.rollback()
+    admin.execute("DROP TABLE pin, parted")

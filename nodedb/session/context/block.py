@@ -62,6 +62,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction, UndoMark
     from sql.catalog.changes import OverlayMark
     from sql.catalog.descriptor import Index, Table
+    from sql.catalog.snapshot import CatalogSnapshot
     from sql.executor.constraints.deferred_checks import DeferredMark
 
 PLAIN_WRITES_MAX: Final = 256
@@ -122,8 +123,8 @@ class TransactionBlock:
         "overlay",
         "point_store",
         "read_timestamp",
-        "reads_before_grant",
         "record_request",
+        "rights_catalog",
         "shared_snapshot",
         "started_at",
         "state",
@@ -206,8 +207,8 @@ class TransactionBlock:
         """The AS OF SYSTEM TIME of the transaction, as a statement or its session has given it."""
         self.read_timestamp = 0
         """Where the transaction reads in the past, at this timestamp; 0: it does not."""
-        self.reads_before_grant = False
-        """When that timestamp was chosen, some role may have gained a privilege since it."""
+        self.rights_catalog: CatalogSnapshot | None = None
+        """A catalog whose privileges all held at that timestamp, if one is known."""
         self.gateway_timestamp = 0
         """Its name and snapshot if it may write though another node coordinates; 0: it may not."""
         self.catalog_index = 0
@@ -289,7 +290,8 @@ class TransactionBlock:
         The caller knows that this replica has it, and lets the transaction write nothing.
         """
         self.read_timestamp = timestamp
-        self.reads_before_grant = timestamp < self._metadata.rights_since
+        metadata = self._metadata
+        self.rights_catalog = metadata.catalog if timestamp >= metadata.rights_since else None
         if self.transaction is not None:
             self.transaction.snapshot = timestamp
             self.follow_isolation()
@@ -307,6 +309,7 @@ class TransactionBlock:
         """Take back where the next transaction was to begin, if none has."""
         if self.state == "idle":
             self.read_timestamp = self.gateway_timestamp = 0
+            self.rights_catalog = None
 
     @property
     def client_state(self) -> BlockState:
@@ -774,7 +777,7 @@ class TransactionBlock:
         self.transaction = self.point_store = self._portals.spared = None
         self.started_at = 0
         self.read_timestamp = self.gateway_timestamp = 0
-        self.overlay = self.timed_query = None
+        self.overlay = self.timed_query = self.rights_catalog = None
         self.chosen_time = ""
         if self.deferred.log is not None:
             self.deferred.clear()

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from sql.access import past_reads
+from sql.errors import SerializationFailure
 
 if TYPE_CHECKING:
     from collections.abc import Collection
@@ -39,11 +40,24 @@ def may_lag(session: SessionContext, timestamp: int, relations: Collection[int] 
 
 
 def check_relations(session: SessionContext, relations: Collection[int]) -> None:
-    """Refuse a statement in the past that needs a right which the session lacks (42501)."""
+    """Refuse a statement in the past that needs a right which the session lacks (42501).
+
+    Raises 40001 where only a grant during the transaction is in the way.
+    """
     catalog = _client_catalog(session)
     if past_reads.may_read_past(catalog):
         return
     # The role may have been taken, or have lost the right, since the transaction was placed.
-    is_for_other = catalog.user_id != session.user_id or session.block.reads_before_grant
+    then = session.block.rights_catalog
+    is_for_other = catalog.user_id != session.user_id or then is None
     if table := past_reads.guarded_table(catalog, relations, is_for_other=is_for_other):
         raise past_reads.past_denied(f'table "{table.name}"')
+    if then is None or session.block.read_timestamp >= session.node.metadata.rights_since:
+        return
+    if table := past_reads.closed_table(catalog.over(then), relations):
+        raise SerializationFailure(
+            "could not serialize access due to a concurrent change of privileges",
+            detail=f'The role could not read all of table "{table.name}" at the time that the'
+            " transaction reads.",
+            hint="The transaction might succeed if retried.",
+        )
