@@ -297,3 +297,41 @@ def test_the_time_counts_after_the_begin_of_a_driver(connection, marks):
 def test_explain_follows_the_time_of_a_prepared_query(connection, marks):
     connection.execute(f"PREPARE x AS SELECT * FROM aged AS OF SYSTEM TIME '{marks['first']}'")
     assert "rows=2 " in rows(connection, "EXPLAIN (ANALYZE, COSTS off) EXECUTE x")[0][0]
+
+
+@pytest.mark.parametrize("query", ["SELECT v FROM aged WHERE id = 1", "SELECT min(v) FROM aged"])
+@pytest.mark.parametrize(
+    "texts",
+    [
+        ["BEGIN", "SET {time}", "{query}"],
+        ["BEGIN", "{query}", "SET LOCAL {time}", "{query}"],
+        ["BEGIN AS OF SYSTEM TIME '-1ms'", "SET LOCAL {time}", "{query}"],
+        ["BEGIN", "SET LOCAL {time}", "DECLARE c CURSOR FOR {query}; FETCH c"],
+        ["BEGIN", "SELECT lo_create(7)", "SET LOCAL {time}", "SELECT lo_get(7)"],
+        ["SET {time}", "DO $$ DECLARE n int; BEGIN {query} INTO n; END $$"],
+        ["CREATE FUNCTION f() RETURNS int SET {time} LANGUAGE sql AS '{query}'", "SELECT f()"],
+        [
+            "CREATE FUNCTION f(OUT n int) STABLE SET {time} LANGUAGE plpgsql"
+            " AS 'BEGIN {query} INTO n; END'",
+            "SELECT f()",
+        ],
+    ],
+)
+def test_the_variable_is_never_ignored(connection, marks, texts, query):
+    setting = f"nodedb.as_of_system_time = '{marks['first']}'"
+    *first, last = (text.format(time=setting, query=query) for text in texts)
+    for text in first:
+        connection.execute(text)
+    with pytest.raises(errors.FeatureNotSupported, match="cannot follow"):
+        connection.execute(last)
+    connection.rollback()
+
+
+def test_a_variable_that_is_set_in_a_block_holds_for_the_next_ones(connection, marks):
+    connection.execute(f"BEGIN; SET nodedb.as_of_system_time = '{marks['first']}'")
+    assert rows(connection, "SELECT 1") == [(1,)]
+    connection.execute("COMMIT")
+    assert rows(connection, "SELECT sum(v) FROM aged") == [(30,)]
+    connection.execute(f"BEGIN AS OF SYSTEM TIME '{marks['second']}'")
+    assert rows(connection, "SELECT sum(v) FROM aged") == [(62,)]
+    connection.rollback()

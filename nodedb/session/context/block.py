@@ -125,6 +125,7 @@ class TransactionBlock:
         "read_timestamp",
         "record_request",
         "rights_catalog",
+        "session_time",
         "shared_snapshot",
         "started_at",
         "state",
@@ -205,6 +206,8 @@ class TransactionBlock:
         """The SELECT whose own AS OF SYSTEM TIME has placed the transaction."""
         self.chosen_time = ""
         """The AS OF SYSTEM TIME of the transaction, as a statement or its session has given it."""
+        self.session_time = ""
+        """What ``nodedb.as_of_system_time`` was when that time was chosen."""
         self.read_timestamp = 0
         """Where the transaction reads in the past, at this timestamp; 0: it does not."""
         self.rights_catalog: CatalogSnapshot | None = None
@@ -778,7 +781,7 @@ class TransactionBlock:
         self.started_at = 0
         self.read_timestamp = self.gateway_timestamp = 0
         self.overlay = self.timed_query = self.rights_catalog = None
-        self.chosen_time = ""
+        self.chosen_time = self.session_time = ""
         if self.deferred.log is not None:
             self.deferred.clear()
         if self._savepoints:

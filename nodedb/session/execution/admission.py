@@ -18,7 +18,7 @@ from itertools import repeat, starmap
 from typing import TYPE_CHECKING, Any, Final, Literal
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
-from nodedb.session.execution import past_rights
+from nodedb.session.execution import as_of, past_rights
 from nodedb.session.execution.differing_inputs import wait_until_set_aside
 from nodedb.session.execution.older_storages import (
     changed_since_then,
@@ -206,6 +206,8 @@ async def new_context(
         check_rights(session, plan)
         if not plan.is_read_only and will_run:
             check_write(session, plan)
+        if session.settings.as_of and will_run and plan.is_read_only:
+            as_of.refuse_unfollowed(session, plan.bound.relations)
         # COPY has the plan of an INSERT, but no values for it.
         has_values = len(parameters) >= len(plan.bound.parameters)
         await lock_relations(session, plan, parameters if has_values else None)
@@ -326,6 +328,8 @@ async def admit_point(session: SessionContext, plan: PreparedPlan, point: PointP
     if block.read_timestamp:
         check_definitions(session, plan)
     check_rights(session, plan)
+    if session.settings.as_of and is_read:
+        as_of.refuse_unfollowed(session, plan.bound.relations)
     transaction, locks = block.transaction, point_locks(plan, point)
     if not is_read:
         check_write(session, plan)
@@ -437,6 +441,7 @@ def running_transaction(session: SessionContext) -> Transaction | None:
         transaction is None
         or transaction.epoch != session.node.transactions.epoch
         or session.block.is_placed
+        or session.settings.as_of
         or not session.leadership.may_serve
     ):
         return None

@@ -40,6 +40,8 @@ from sql.types.io import text_output
 from sql.types.times.calendar import UNIX_EPOCH_USECS
 
 if TYPE_CHECKING:
+    from collections.abc import Iterable
+
     from nodedb.session.context.context import SessionContext
     from sql.ast.utility import Statement
 
@@ -90,6 +92,24 @@ def refuse_chain(session: SessionContext) -> None:
         raise FeatureNotSupported(
             "AND CHAIN cannot be used with AS OF SYSTEM TIME",
             hint="End the block, and begin the next one with its time.",
+        )
+
+
+def refuse_unfollowed(session: SessionContext, relations: Iterable[int]) -> None:
+    """Raise 0A000 before a table is read at another time than ``nodedb.as_of_system_time`` says.
+
+    The variable may have been set amid the transaction, or a program may have begun that.
+    """
+    text, block = session.settings.as_of, session.block
+    if text in ("", FOLLOWER_READ, block.chosen_time, block.session_time):
+        return
+    asked = read_time(text, session.node.clock.wall_us(), session.settings.format)
+    if isinstance(asked, AsOf) and any(map(session.catalog().snapshot.table, relations)):
+        raise FeatureNotSupported(
+            "the running transaction cannot follow nodedb.as_of_system_time",
+            detail="The variable is read when BEGIN or a top-level query starts a transaction.",
+            hint="Set it before BEGIN, or use SET TRANSACTION AS OF SYSTEM TIME before the"
+            " block's first query.",
         )
 
 
@@ -163,7 +183,8 @@ async def enter(session: SessionContext, statement: Statement | None) -> None:
     if isinstance(as_of, AsOf) and not session.is_stale_read and past_rights.has_right(session):
         await serving.wait_until_served(session)
         block.read_at(await _settle(session, as_of.timestamp))
-    block.chosen_time = block.chosen_time or text_of(session, statement)
+    if not block.chosen_time:
+        block.chosen_time, block.session_time = text_of(session, statement), session.settings.as_of
     if is_query:
         block.ensure_transaction(session.query_start)
         forbid_writes(session)

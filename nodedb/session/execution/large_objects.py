@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session.execution import past_rights, serving
+from nodedb.session.execution import as_of, past_rights, serving
 from sql.access.past_reads import past_denied
 from sql.executor.large_objects import ObjectRows
 
@@ -77,6 +77,8 @@ async def _next_store(session: SessionContext) -> StatementStore:
 async def _lock(session: SessionContext, tables: Iterable[Table], mode: int) -> None:
     if session.is_stale_read and not past_rights.has_right(session):
         raise past_denied("large objects")  # Their privileges are rows.
+    tables = tuple(tables)
+    as_of.refuse_unfollowed(session, (table.id for table in tables))
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
     for table in tables:
