@@ -109,6 +109,11 @@ def _may_ignore_case(node: Node) -> bool:
             return not _is_by_position(node) and any(map(_may_be_case_option, node.args[1:]))
         case BinaryOp(operator=OperatorName(name="~" | "!~")):
             return _may_be_case_option(node.right)
+        case QuantifiedComparison(operator=OperatorName(name="~" | "!~")):
+            array = node.array
+            return type(array) is not ArrayConstructor or any(
+                map(_may_be_case_option, array.elements)
+            )
         case _:
             return False
 
