@@ -16,6 +16,7 @@ from sql.catalog.descriptors.schedules import CronSchedule
 from sql.catalog.inheritance.hierarchy import Hierarchy
 from sql.catalog.lookup.job_view import job_view
 from sql.catalog.packaging.extensions import DumpedTable, Extension, InitialPrivileges
+from sql.catalog.replication.replication_store import HIDDEN_SCHEMAS
 from sql.errors import FeatureNotSupported
 from sql.functions.texts.patterns import regex_matches
 
@@ -52,6 +53,9 @@ _PATTERN_QUERY: Final = re.compile(
 _PATTERN: Final = re.compile(r"\b(relname|nspname) OPERATOR\(pg_catalog\.~\) +E?'((?:[^']|'')*)'")
 _COLUMN_QUERY: Final = re.compile(r"\nFROM unnest\('\{([\d,]{1,1000000})\}'\S+ AS src\(tbloid\)")
 """It names the tables that are dumped, and their parents."""
+_HAS_PATTERN: Final = 0
+_HAS_CHOSEN_SCHEMA: Final = -1
+"""These two marks stand among the ids of the tables and schemas that patterns have matched."""
 _ROWS_QUERY: Final = "WITH RECURSIVE w AS ( SELECT d1.objid, d2.refobjid, c2.relkind AS refrelkind"
 """It orders the materialized views of a dump that has rows, and follows the two above."""
 _LARGE_OBJECT_QUERY: Final = "SELECT oid, lomowner, lomacl, acldefault('L', lomowner)"
@@ -98,14 +102,18 @@ def watch_dump(name: str, context: ExecutionContext) -> None:
         return
     query, session = context.session.query_text, context.session
     if _PATTERN_QUERY.search(query):
-        session.dump_choice().update(_matching(catalog, query), (0,))
+        session.dump_choice().update(_matching(catalog, query), (_HAS_PATTERN,))
     elif asked := _COLUMN_QUERY.search(query):
         chosen = session.dump_choice()
-        tables = filter(None, (snapshot.table(int(oid or 0)) for oid in asked[1].split(",")))
+        tables = [*filter(None, (snapshot.table(int(oid or 0)) for oid in asked[1].split(",")))]
         if not all(chosen & Hierarchy(snapshot, table).tables.keys() for table in tables):
             chosen.clear()  # The patterns have excluded tables.
+        elif any(table.schema_id in chosen and not table.child_ids for table in tables):
+            chosen.add(_HAS_CHOSEN_SCHEMA)
+        else:
+            chosen.update(table.id for table in tables)
     elif query.startswith(_LARGE_OBJECT_QUERY) or (
-        query.startswith(_ROWS_QUERY) and not session.dump_choice()
+        query.startswith(_ROWS_QUERY) and not _is_of_chosen_objects(catalog, session.dump_choice())
     ):
         raise FeatureNotSupported(
             "the schedules of this database cannot be dumped without the extension pg_cron",
@@ -113,12 +121,29 @@ def watch_dump(name: str, context: ExecutionContext) -> None:
         )
 
 
+def _is_of_chosen_objects(catalog: Catalog, chosen: set[int]) -> bool:
+    """Tell whether the patterns surely choose: then a table that none matches is left out.
+
+    Patterns that match every table could as well exclude them all, or their rows.
+    """
+    if _HAS_PATTERN not in chosen or _HAS_CHOSEN_SCHEMA in chosen:
+        return bool(chosen)
+    snapshot = catalog.snapshot
+    members = {number for each in snapshot.all(Extension) for number in each.member_ids}
+    own = (
+        each for each in snapshot.all(Table) if snapshot.database_of(each) == catalog.database_id
+    )
+    others = (table for table in own if table.id not in chosen)
+    names = {catalog.schema_name(table.schema_id) for table in others if table.id not in members}
+    return any(name not in HIDDEN_SCHEMAS and not name.startswith("pg_") for name in names)
+
+
 def _schedules(catalog: Catalog) -> list[CronSchedule]:
     return [s for s in catalog.snapshot.all(CronSchedule) if s.database_id == catalog.database_id]
 
 
 def _matching(catalog: Catalog, query: str) -> Iterator[int]:
-    """Yield the tables that a pattern names, with their child tables."""
+    """Yield the tables that a pattern names, with their child tables, and a named schema."""
     patterns = {
         column: text.replace("''", "'").replace("\\\\", "\\")
         for column, text in _PATTERN.findall(query)
@@ -127,3 +152,5 @@ def _matching(catalog: Catalog, query: str) -> Iterator[int]:
         names = {"relname": table.name, "nspname": catalog.schema_name(table.schema_id)}
         if all(regex_matches(names[column], each) for column, each in patterns.items()):
             yield from Hierarchy(catalog.snapshot, table).tables
+            if "FROM pg_catalog.pg_class" not in query:
+                yield table.schema_id

@@ -94,6 +94,9 @@ def test_a_dump_has_all_schedules_or_fails(programs, dsn, more):
     options = "time_zone = 'Asia/Tokyo', history = 7"
     execute(programs, dsn, f"CREATE SCHEDULE nap CRON '@yearly' WITH ({options}) AS SELECT")
     assert "CREATE EXTENSION pg_cron" in refusal(dsn)
+    for option in ("-Npublic", "-Tt", "--exclude-table-data=public.*", "--exclude-table-data=t"):
+        assert "CREATE EXTENSION pg_cron" in refusal(dsn, "--no-blobs", option), option
+    assert "CREATE TABLE" in output_of(programs / "pg_dump", dsn, "-npublic")
     execute(
         programs,
         dsn,
