@@ -279,6 +279,32 @@ def test_columns_of_oid_that_name_objects_are_reported_and_large_objects_are_kep
     assert f"({old} is now {new})" in line
 
 
+def test_a_copy_of_a_schedule_does_not_run_in_a_third_database(
+    site: Site, capsys: pytest.CaptureFixture[str], tmp_path: Path
+) -> None:
+    site.sql("nodedb", "CREATE DATABASE timed")
+    site.sql(
+        "timed",
+        """CREATE SCHEDULE far CRON '@yearly' WITH (database = 'nodedb') AS SELECT 1;
+        CREATE SCHEDULE near CRON '@yearly' AS SELECT 1""",
+    )
+    warning, said = 'the copy of schedule "far" is disabled', []
+    with psycopg.connect(site.node.dsn(), autocommit=True) as connection:
+        connection.add_notice_handler(lambda notice: said.append(notice.message_primary))
+        connection.execute("CREATE DATABASE timed_twin TEMPLATE timed")
+    assert [warning in line for line in said] == [True]
+    repository = str(tmp_path / "timed")
+    assert main(["backup", "--url", site.url(), repository]) == 0
+    site.sql("nodedb", "DROP DATABASE timed WITH (FORCE)")
+    for name in ("timed_copy", "timed"):
+        capsys.readouterr()
+        assert main(["restore", "--url", site.url(), repository, f"--database=timed={name}"]) == 0
+        assert (warning in capsys.readouterr().out) == (name != "timed")
+    listing = "SELECT name, enabled FROM nodedb_internal.schedules ORDER BY 1"
+    for name in ("timed_twin", "timed_copy", "timed"):
+        assert site.sql(name, listing) == [("far", name == "timed"), ("near", True)]
+
+
 def test_tables_that_cannot_follow_new_oids_are_named(
     site: Site, capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:

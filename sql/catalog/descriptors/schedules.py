@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import ClassVar, Literal
 
+from msgspec.structs import replace
+
 from sql.catalog.base import DatabaseObject, Need
 
 
@@ -27,6 +29,17 @@ class CronSchedule(DatabaseObject, frozen=True, kw_only=True):
     """pg_cron, if that has made it."""
     job_name: str = ""
     """What pg_cron calls it, where each role has names of its own."""
+
+    def copied(self) -> CronSchedule:
+        """Return it for a copy of its database. It is disabled if both would run in a third one."""
+        return replace(self, is_enabled=False) if self.target else self
+
+    def copy_warning(self) -> str:
+        """Return what to say about a copy that has a ``target``."""
+        return (
+            f'the copy of schedule "{self.name}" is disabled, because it would run in database'
+            f' "{self.target}" as the original does'
+        )
 
     def needs(self) -> list[Need]:
         """Return the extension that it goes with."""

@@ -26,6 +26,7 @@ from nodedb.txn.rows.storage_copy import StorageCopy
 from sql.catalog.database_copy import DatabaseCopy
 from sql.catalog.derived import contents
 from sql.catalog.descriptor import Sequence, Table
+from sql.catalog.descriptors.schedules import CronSchedule
 from sql.catalog.descriptors.subscriptions import SubscribedTable, Subscription
 from sql.catalog.key_versions.key_changes import (
     outdated_indexes,
@@ -69,6 +70,9 @@ async def copy_database(
             await _refuse_plain_oids(session, store, old, copy)
             left = await _copy_rows(session, store, old, table, copy)
             unfilled += [(old, table, index) for index in table.indexes if index.index_id in left]
+        elif isinstance(new, CronSchedule) and new.target and new.is_enabled:
+            env.overlay.put(new.copied())
+            session.notice("WARNING", "01000", new.copy_warning())
     # After the snapshot, so that none is behind a value that a row of it has.
     states = await session.node.sequences.read_all(
         [s for s in originals if isinstance(s, Sequence)]

@@ -54,6 +54,7 @@ from nodedb.session.statements.transaction_control import committing
 from sql.ast.query import Pinned
 from sql.catalog.descriptor import Database, Sequence, Table, View
 from sql.catalog.descriptors.routines import UserCast
+from sql.catalog.descriptors.schedules import CronSchedule
 from sql.catalog.descriptors.subscriptions import Subscription
 from sql.catalog.key_versions.key_changes import with_trusted_primary_key
 from sql.catalog.lookup.row_types import row_type
@@ -237,6 +238,8 @@ async def _finish(
             await env.storage.begin_sequence(
                 descriptor, value.last_value, is_called=value.is_called
             )
+    for schedule in _copied_schedules(overlay.snapshot, request):
+        overlay.put(schedule.copied())
     loaded = list(staged.values())
     await keep_homes(session, loaded)
     faults = await follow_new_ids(session, env, loaded, plan.new_ids())
@@ -245,6 +248,13 @@ async def _finish(
     _report(session, overlay.snapshot, request, faults)
     overlay.statements.append("RESTORE")
     return "COPY"
+
+
+def _copied_schedules(snapshot: CatalogSnapshot, request: FinishRestore) -> list[CronSchedule]:
+    """Return those that name another database, of the databases that get a new name."""
+    names = {new for old, new in (request.databases or {}).items() if new != old}
+    ids = {each.id for each in snapshot.all(Database) if each.name in names}
+    return [each for each in snapshot.all(CronSchedule) if each.database_id in ids and each.target]
 
 
 def _report(
@@ -261,4 +271,5 @@ def _report(
         for each in snapshot.all(Subscription)
         if each.database_id in ids
     ]
+    report.warnings += [each.copy_warning() for each in _copied_schedules(snapshot, request)]
     session.notice("INFO", "00000", REPORT_NOTICE, msgspec.json.encode(report).decode())
