@@ -68,6 +68,32 @@ def test_an_open_block_takes_its_time_under_a_stale_level(cluster, text):
     query(cluster.nodes[1], "DELETE FROM vault WHERE id = 2")
 
 
+def test_a_grant_during_a_stale_block_opens_no_older_rows(cluster):
+    node = cluster.nodes[1]
+    query(node, "CREATE DATABASE open")
+    admin = node.connect(dbname="open")
+    admin.execute("""CREATE TABLE plain AS SELECT 1; GRANT SELECT ON plain TO ann;
+        CREATE TABLE pin AS SELECT 'secret' AS code""")
+    ann = node.connect(dbname="open", user="ann", options="-c nodedb.read_consistency=eventual")
+
+    def begins_stale():
+        ann.rollback()
+        ann.execute("BEGIN READ ONLY")
+        return reads_here(ann, "plain")
+
+    wait_for(begins_stale, 10, "a block at the replica")
+    admin.execute("UPDATE pin SET code = 'xxxx'; GRANT SELECT ON pin TO ann")
+    granted = "SELECT has_table_privilege('pin', 'SELECT')"
+    wait_for(lambda: ann.execute(granted).fetchone()[0], 10, "the grant")
+    assert ann.execute("TABLE plain").fetchall() == [(1,)]
+    with pytest.raises(errors.SerializationFailure, match="change of privileges"):
+        ann.execute("TABLE pin")
+    ann.rollback()
+    ann.execute("BEGIN READ ONLY")
+    assert ann.execute("TABLE pin").fetchall() == [("xxxx",)]
+    ann.rollback()
+
+
 def test_without_a_majority_only_whole_tables_are_read(cluster):
     survivor, *others = cluster.nodes
     query(survivor, "DELETE FROM member")
