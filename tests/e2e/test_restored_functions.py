@@ -265,14 +265,16 @@ def test_columns_of_oid_that_name_objects_are_reported_and_large_objects_are_kep
     site.sql(
         "audited",
         """CREATE TABLE other (); CREATE TABLE log (relid oid, picture oid, built_in oid);
-        INSERT INTO log VALUES ('log'::regclass, lo_from_bytea('other'::regclass, 'x'), 23)""",
+        INSERT INTO log VALUES ('log'::regclass, lo_from_bytea('other'::regclass, 'x'), 23);
+        INSERT INTO log (picture) VALUES (lo_create(0))""",
     )
-    [(old,)] = site.sql("audited", "SELECT relid FROM log")
+    [(old,)] = site.sql("audited", "SELECT relid FROM log WHERE built_in > 0")
     own = Site(site.node, tmp_path / "audited")
     assert main(["backup", "--url", site.url(), own.repository]) == 0
     (line,) = own.restore(capsys, 1, "--database", "audited=reviewed")
     [(new, *row)] = site.sql(
-        "reviewed", "SELECT 'log'::regclass::oid, relid, lo_get(picture) FROM log"
+        "reviewed",
+        "SELECT 'log'::regclass::oid, relid, lo_get(picture) FROM log WHERE built_in > 0",
     )
     assert row == [old, b"x"]
     assert line.startswith("OLD OIDS: relid of table reviewed.public.log are as in the backup: ")

@@ -256,18 +256,21 @@ def test_a_column_of_oid_that_names_the_template_s_objects_is_refused(tmp_path: 
                 inside.execute(text)
 
         change(
-            "CREATE TABLE t (one oid, many oid[], built_in oid, large oid); CREATE TABLE u ();"
+            "CREATE TABLE t (one oid, many oid[], built_in oid, large oid, either oid);"
+            "CREATE TABLE u ();"
             "INSERT INTO t VALUES ('t'::regclass, ARRAY[1, 't'::regclass::oid], 23,"
-            " lo_from_bytea('u'::regclass, 'x'));"
+            " lo_from_bytea('u'::regclass, 'x'), 'u'::regclass);"
+            "INSERT INTO t (large) VALUES (lo_create(0));"
             "ALTER TABLE t ADD added oid DEFAULT 't'::regclass"
         )
-        for column, new_type in (("one", "regclass"), ("many", "regclass[]"), ("added", "bigint")):
+        cures = {"one": "regclass", "many": "regclass[]", "either": "regclass", "added": "bigint"}
+        for column, new_type in cures.items():
             with pytest.raises(errors.FeatureNotSupported, match=f'"{column}" of table "public.t"'):
                 session.execute("CREATE DATABASE made TEMPLATE pattern")
             change(f"ALTER TABLE t ALTER {column} TYPE {new_type}")
         session.execute("CREATE DATABASE made TEMPLATE pattern")
         with node.connect(dbname="made") as inside:
             found = inside.execute(
-                "SELECT one::text, many[2]::text, built_in, lo_get(large) FROM t"
+                "SELECT one::text, many[2]::text, built_in, lo_get(large) FROM t WHERE built_in > 0"
             )
             assert found.fetchall() == [("t", "t", 23, b"x")]

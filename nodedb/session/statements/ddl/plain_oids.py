@@ -9,7 +9,7 @@ from __future__ import annotations
 # Nothing that it has called is suspended.
 __suspension_class__ = "node"
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from nodedb.session.statements.ddl.named_values import NamedValues
 from nodedb.storage.row_codec import decode_stored
@@ -25,15 +25,21 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.catalog.snapshot import CatalogSnapshot
 
+_OTHERS_MAX: Final = 1000
+
 
 class _PlainOids(NamedValues):
-    """Changes no value, but notes in ``met`` the OIDs that ``ids`` would change."""
+    """Changes no value, but notes in ``met`` the OIDs that ``ids`` would change.
+
+    ``others`` has the first of the remaining values.
+    """
 
     TYPES = frozenset((OID,))
 
     def __init__(self, table: Table, ids: Mapping[int, int]) -> None:
         super().__init__(table, ids)
         self.met: dict[int, set[int]] = {position: set() for position in self.positions}
+        self.others: dict[int, set[int]] = {position: set() for position in self.positions}
         self._position = 0
 
     def read(self, position: int, form: object) -> None:
@@ -45,6 +51,8 @@ class _PlainOids(NamedValues):
     def _new(self, oid: int, least: int) -> int:  # noqa: ARG002  as in the base
         if self._ids.get(oid, oid) != oid:
             self.met[self._position].add(oid)
+        elif len(others := self.others[self._position]) < _OTHERS_MAX:
+            others.add(oid)
         return oid
 
 
@@ -60,7 +68,11 @@ async def outdated_oids(
     table: Table,
     ids: Mapping[int, int],
 ) -> dict[str, set[int]]:
-    """Return such values by their column's name. Large objects keep their OIDs, so do not count."""
+    """Return such values by their column's name.
+
+    Large objects keep their OIDs. A value that is also one of theirs does not count if its column
+    surely is for large objects: it has the type ``lo``, or a value that can name nothing else.
+    """
     oids, schema = _PlainOids(table, ids), catalog.get(table.schema_id)
     if not oids.positions or schema is None or schema.name in HIDDEN_SCHEMAS:
         return {}
@@ -76,10 +88,12 @@ async def outdated_oids(
         await session.checkpoint()
     large_objects = find_store(catalog, catalog.database_of(table))
     if large_objects is not None and any(oids.met.values()):
+        asked, kept = set[int]().union(*oids.met.values(), *oids.others.values()), set[int]()
         scan = store.scan_stored(large_objects.objects)
         while rows := await scan.next_batch():
-            kept = {decode_stored(row)[0] for row in rows}
-            for found in oids.met.values():
-                found.difference_update(kept)
+            kept |= asked.intersection(decode_stored(row)[0] for row in rows)
             await session.checkpoint()
+        for column in columns:
+            if column.type.name == "lo" or kept & oids.others[column.position]:
+                oids.met[column.position] -= kept
     return {each.name: oids.met[each.position] for each in columns if oids.met[each.position]}
