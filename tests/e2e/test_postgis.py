@@ -255,3 +255,11 @@ def test_a_node_without_the_extra_keeps_rows_whole(tmp_path: Path) -> None:
         assert rows(node, text, "restored") == rows(node, text)
         assert "nodedb[gis]" in refusal(node, "SELECT ST_Buffer(spot, 1) FROM place").message_hint
         assert "nodedb[gis]" in refusal(node, "CREATE EXTENSION postgis", "nodedb").message_hint
+
+
+def test_a_point_with_nan_has_no_place_on_a_line(spatial: NodeProcess) -> None:
+    text = "SELECT ST_LineLocatePoint('LINESTRING(0 0,1 1)', ST_MakePoint({}))::text"
+    for ordinates in ("'NaN', 1", "1, 'NaN'"):
+        assert rows(spatial, text.format(ordinates)) == [("NaN",)]
+    with pytest.raises(psycopg.errors.InternalError_, match="GEOS cannot compute"):
+        rows(spatial, text.format("'Infinity', 1"))

@@ -219,7 +219,7 @@ def _compute(
         named = {name: _argument(each) for name, each in options.items()}
         result = attrgetter(function)(library)(*map(_argument, arguments), **named)
     except (library.errors.ShapelyError, ValueError) as error:
-        raise InternalError(str(error).strip()) from None
+        raise InternalError(str(error).strip() or f"GEOS cannot compute {function}") from None
     if result is None:
         raise InternalError("IllegalArgumentException: encountered NaN/Inf numbers")
     if isinstance(result, library.Geometry):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from functools import partial
 from itertools import accumulate, groupby, pairwise
-from math import atan2, dist, inf, tau
+from math import atan2, dist, inf, isnan, nan, tau
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.errors import InternalError
@@ -182,6 +182,8 @@ def _located(line: Shape, point: Shape) -> float | None:
         raise InternalError("line_locate_point: 2nd arg isn't a point")
     if line.is_empty and not point.is_empty and line.srid == point.srid:
         return 0.0
+    if not point.is_empty and line.srid == point.srid and any(map(isnan, point.ordinates[:2])):
+        return nan
     locate = partial(geos.call, "line_locate_point", normalized=True)
     found: float | None = _of_two("LWGEOM_line_locate_point", locate)(encode(line), encode(point))
     if found is not None and len({each[:2] for each in line.vertices}) == 1:
