@@ -87,7 +87,8 @@ def require_all_owned(catalog: Catalog, query: str, shown_count: int) -> None:
     if _ROWS in query and shown_count < len(_schedules(catalog)):
         raise FeatureNotSupported(
             "the schedules of other roles cannot be dumped",
-            hint="Run pg_dump as a superuser, or with --exclude-table-data=cron.job.",
+            hint="Run pg_dump as a superuser, as a member of pg_read_all_data that has BYPASSRLS,"
+            " or with --exclude-table-data=cron.job.",
         )
 
 

@@ -155,6 +155,20 @@ def test_schedules_come_back_as_they_were(programs, dsn, way, tmp_path):
     assert len(before.splitlines()) == 4
 
 
+def test_a_role_that_reads_all_rows_dumps_all_schedules(programs, dsn):
+    script = """CREATE EXTENSION pg_cron; CREATE ROLE cadet LOGIN BYPASSRLS IN ROLE pg_read_all_data;
+        SELECT cron.schedule('tidy', '@yearly', 'SELECT 4711')"""
+    execute(programs, dsn, script)
+    assert "SELECT 4711" in output_of(programs / "pg_dump", make_conninfo(dsn, user="cadet"))
+
+
+def test_a_dump_of_the_system_schemas_is_refused_with_a_hint(programs, dsn):
+    command = [programs / "pg_dump", "-d", dsn, "--schema=*"]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert "Name your own schemas" in done.stderr
+
+
 def test_other_tables_can_still_be_dumped(programs: Path, dsn: str) -> None:
     execute(programs, dsn, "CREATE TABLE t (b int GENERATED ALWAYS AS (1)); CREATE TABLE u ()")
     assert "CREATE TABLE public.u" in output_of(programs / "pg_dump", dsn, "--exclude-table=t")

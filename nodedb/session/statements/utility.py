@@ -471,6 +471,7 @@ def _lockable(session: SessionContext, name: QualifiedName) -> Table | View:
         raise WrongObjectType(
             f'cannot lock relation "{name.name}"',
             detail="This operation is not supported for system views.",
+            hint="pg_dump cannot dump the system's schemas. Name your own schemas, or none.",
         )
     return found
 

@@ -146,8 +146,13 @@ async def _settle(session: SessionContext) -> None:
 
 def _visible_schedules(session: SessionContext) -> list[CronSchedule]:
     catalog = session.catalog()
-    schedules = catalog.snapshot.all(CronSchedule)
-    return [s for s in schedules if s.database_id == catalog.database_id and catalog.owns(s)]
+    schedules = [
+        s for s in catalog.snapshot.all(CronSchedule) if s.database_id == catalog.database_id
+    ]
+    role = catalog.snapshot.role_by_id(catalog.user_id)
+    if role and role.bypass_rls and acl.READ_ALL_DATA_ROLE in catalog.roles_of(role.id):
+        return schedules  # The usual role for dumps.
+    return [each for each in schedules if catalog.owns(each)]
 
 
 def collection_rows(session: SessionContext) -> list[Row]:
