@@ -193,6 +193,8 @@ class CaseExpr:
     type: SqlType
     typmod: int = NO_TYPMOD
     span: Span = NO_SPAN
+    is_guard: bool = False
+    """The planner has made it, to keep its one value from rows that a join drops."""
 
 
 @immutable(eq=False)

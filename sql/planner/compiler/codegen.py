@@ -20,10 +20,11 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.errors import SqlError
-from sql.executor.row_errors import attach_rows
+from sql.executor.row_errors import attach_rows, can_wait
 from sql.functions.collated_fields import collated_row_maker, with_collations
 from sql.functions.sql_json.form import DEFERRED
 from sql.planner.analysis.draws import drawn_sequences, may_interfere
+from sql.planner.analysis.fallible import TENTATIVE
 from sql.planner.compiler import runtime
 from sql.planner.compiler.parameter_lists import ParameterList, parameter_list
 from sql.planner.compiler.parts import AllTrue, Outlined, TupleOf, regrouped
@@ -105,6 +106,8 @@ def _call(writer: Writer, expression: b.CallExpr) -> Value:
     """Chains such as ``a || b || c`` nest to the left: they are followed without recursion."""
     if expression.function is DEFERRED:
         return writer.emit_deferred(expression.args[0])
+    if expression.function is TENTATIVE:
+        return _tentative(writer, expression.args[0])
     spine = [expression]
     while spine[-1].args and isinstance(spine[-1].args[0], b.CallExpr):
         if writer.is_fixed(spine[-1].args[0]):
@@ -118,6 +121,15 @@ def _call(writer: Writer, expression: b.CallExpr) -> Value:
         value = writer.call(call.function, args, call, types)
     assert value is not None
     return value
+
+
+def _tentative(writer: Writer, condition: Any) -> Value:
+    result = writer.assign("True")
+    with writer.block("try:"):
+        writer.line(f"{result.code} = {writer.emit(condition).code}")
+    with writer.block(f"except {writer.constant(SqlError)} as error:"):
+        writer.line(f"if not {writer.constant(can_wait)}(error): raise")
+    return result
 
 
 def _cast(writer: Writer, expression: b.CastExpr) -> Value:

@@ -13,7 +13,8 @@ from sql.binder.analysis.barriers import is_leakproof
 from sql.binder.analysis.strictness import refused_nulls
 from sql.errors import FeatureNotSupported
 from sql.executor.node import PlanNode
-from sql.planner.analysis.fallible import may_fail
+from sql.planner.analysis.effects import may_run_in_vain
+from sql.planner.analysis.fallible import may_fail, tentative, unguarded_keys
 from sql.planner.analysis.implied import implied_equalities
 from sql.planner.joins.inputs import JoinInput
 from sql.planner.joins.join_order import JoinOrder, find_order, own_want, sorted_leader
@@ -55,6 +56,7 @@ def plan_join(
     _flatten(planner, plan, inputs, pool)
     needed = needed | used_columns(tuple(last))
     pool += implied_for(planner, [c for c in pool if not is_volatile(c)], plan)
+    pool += unguarded_keys(pool)
     _narrow_effects(inputs, pool, everything)
     pool = _place(inputs, _take_semi_joins(planner, inputs, pool, pool), everything)
     for each in inputs:
@@ -219,19 +221,19 @@ def _goes_into(side: Any, condition: Any) -> bool:
 def _part_of_or(condition: Any, columns: set[int], everything: set[int]) -> Any | None:
     """Return what an OR over several inputs says of one: each branch must say something.
 
-    That is tested on rows that the join drops, too, so it has no part that can fail.
+    That is tested on rows that the join drops, too, so a part that can fail is only tentative.
     """
     if not isinstance(condition, b.BoolExpr) or condition.kind != "or" or is_volatile(condition):
         return None
     branches = []
     for operand in condition.operands:
         own = [
-            part
+            tentative(part)
             for part in conjuncts(operand)
             if (used := used_columns(part) & everything)
             and used <= columns
             and not has_subquery(part)
-            and not may_fail(part)
+            and (not may_fail(part) or may_run_in_vain(part))
         ]
         if not own:
             return None

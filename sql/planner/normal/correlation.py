@@ -11,7 +11,8 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from sql.binder import bound as b
 from sql.planner.estimates.estimate import ValueOutcome
 from sql.planner.normal.folding import is_decidable
-from sql.planner.walk import Contents, free_columns, rewrite, rewrite_sharing
+from sql.planner.walk import Contents, free_columns, rewrite, rewrite_sharing, walk
+from sql.types.catalog import OID
 
 if TYPE_CHECKING:
     from sql.planner.estimates.estimate import ColumnOrigins
@@ -88,4 +89,6 @@ class _Pruner:
     def _outcome(self, expression: Any) -> ValueOutcome | None:
         if type(expression) is b.Const:
             return ValueOutcome.of(expression.value)
+        if any(type(each) is b.Const and each.type is OID for each in walk(expression)):
+            return None  # It may stand for ``tableoid``, which is a column in PostgreSQL.
         return self._origins.outcome(expression) if is_decidable(expression) else None

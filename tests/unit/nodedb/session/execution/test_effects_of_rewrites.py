@@ -109,3 +109,26 @@ NESTED = (
 )
 def test_a_subquery_takes_turns_with_other_readers_of_a_with_query(users, definition, value, total):
     assert users[0].run(f"WITH {definition} SELECT {value}") == [(total,)]
+
+
+def test_a_test_of_tableoid_leaves_a_subquery_correlated(users):
+    inner = (
+        "SELECT count(*) + nextval('drawn') FROM many t WHERE t.id = f.id AND t.tableoid IS NULL"
+    )
+    assert users[0].run(f"SELECT max(({inner})) FROM few f") == [(6,)]
+
+
+def test_the_part_of_an_or_that_may_fail_is_tentative(users):
+    query = """SELECT count(*) FROM few f JOIN many t ON t.a = f.a + 1
+        WHERE (6 / t.a = 6 AND f.id = 0) OR (6 / t.a = 3 AND f.id = 1)"""
+    assert users[0].run(query) == [(10,)]
+    assert "tentative" in str(users[0].run(f"EXPLAIN {query}"))
+
+
+def test_a_join_hashes_on_a_computed_column_of_a_lateral_query(users):
+    query = """SELECT count(*) FROM many f, LATERAL (SELECT t.id * 2 n FROM many t WHERE t.a = f.a) x
+        WHERE x.n = f.id"""
+    users[0].run("SET nodedb.strategies = auto")
+    assert users[0].run(query) == [(3,)]
+    plan = [line for (line,) in users[0].run(f"EXPLAIN {query}")]
+    assert any("Hash Cond" in line and "* 2" in line for line in plan), plan
