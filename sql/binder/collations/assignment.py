@@ -190,6 +190,10 @@ class _Pass:
         if type(node) is b.MinMaxExpr:
             collated = self._compared(node.type, inputs, is_ordered=True)
             return by_locale.extreme_of(node, collated) if _has_rows(node.type) else None
+        array = by_locale.searched_array(node) if type(node) is b.CallExpr else None
+        if array is not None and array.element is not None and _has_rows(array.element):
+            collated = self._compared(array, inputs, is_ordered=node.function.name == "array_sort")
+            return node if collated is array else by_locale.searching_by(node, collated)
         if type(node) not in _COMPARING:
             return None
         operator_field, right_field = _COMPARING[type(node)]
@@ -211,8 +215,8 @@ class _Pass:
             return node
         operator, left = operator_by(operator, collated), by_locale.relabelled(left, collated)
         if type(node) is b.ScalarArrayExpr:
-            array = by_locale.relabelled(right, collated.array or right.type)
-            return replace(node, operator=operator, left=left, array=array)
+            values = by_locale.relabelled(right, collated.array or right.type)
+            return replace(node, operator=operator, left=left, array=values)
         right = by_locale.relabelled(right, collated)
         if type(node) is b.DistinctExpr:
             return replace(node, equals=operator, left=left, right=right)

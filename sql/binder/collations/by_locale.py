@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
+from sql.catalog.base import FIRST_USER_ID
 from sql.functions.texts.by_locale import (
     comparing_by,
     comparison_of,
@@ -59,6 +60,25 @@ def relabelled(expression: b.BoundExpr, target: SqlType) -> b.BoundExpr:
     if isinstance(expression, b.Const):
         return b.Const(expression.value, target, span=expression.span)
     return b.CastExpr(expression, target, "relabel", explicit=False, span=expression.span)
+
+
+def searched_array(node: b.CallExpr) -> SqlType | None:
+    """Return the type of the array whose elements a built-in function compares, if it does."""
+    function = node.function
+    compares = function.name in _FINDING_ELEMENTS or function.name == "array_sort"
+    return node.args[0].type.base if compares and function.oid < FIRST_USER_ID else None
+
+
+def searching_by(node: b.CallExpr, array: SqlType) -> b.CallExpr:
+    """Return such a call for rows, which it compares as the elements of ``array``."""
+    assert array.element is not None
+    labels = {"A": array, "C": array.element, "P": array.element}
+    kinds = ("A" if each.type.base.element else each.type.base.category for each in node.args)
+    args = (
+        relabelled(a, labels.get(kind, a.type)) for a, kind in zip(node.args, kinds, strict=True)
+    )
+    operator = node.operator and replace(node.operator, is_builtin=False)
+    return replace(node, args=tuple(args), operator=operator)
 
 
 def compared_type(sql_type: SqlType, locale: Locale, *, is_ordered: bool) -> SqlType:

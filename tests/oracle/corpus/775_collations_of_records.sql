@@ -37,3 +37,8 @@ CREATE FUNCTION around(d doc) RETURNS record LANGUAGE plpgsql AS $$ BEGIN RETURN
 SELECT around(ROW(1, 'x', 'a')) = around(ROW(1, 'x', 'A')), around(ROW(1, 'x', 'a')) = around(ROW(1, 'X', 'a'));
 SELECT x::text FROM (SELECT boxed(nick) AS x FROM doc UNION SELECT boxed(nick || '') FROM doc) q ORDER BY q.x;
 SELECT a = 'ANN' FROM made() AS m (a text, b int);
+-- Searches in arrays of rows.
+SELECT ARRAY[ROW('Ann'::text COLLATE ci)] @> ARRAY[ROW(nick)], ARRAY[ROW(nick)] <@ ARRAY[ROW('ANN'::text COLLATE ci)], ARRAY[ROW(nick)] && ARRAY[ROW(upper(nick))], ARRAY[ROW(owner)] && ARRAY[ROW(upper(owner))] FROM doc ORDER BY id;
+SELECT array_position(ARRAY[(1, 'ann', 'ANN')::doc], doc), array_positions(ARRAY[(2, 'BOB', 'Bob')::doc, (2, 'bob', 'BOB')::doc], doc), array_position(ARRAY[doc, doc], doc, 2) FROM doc ORDER BY id;
+SELECT array_remove(ARRAY[(1, 'ann', 'ANN')::doc], doc)::text, array_replace(ARRAY[(1, 'ann', 'ANN')::doc], doc, NULL)::text FROM doc ORDER BY id;
+SELECT ARRAY[boxed(nick)] @> ARRAY[boxed(upper(nick))], ARRAY[boxed(owner)] @> ARRAY[boxed(upper(owner))] FROM doc ORDER BY id;
