@@ -86,3 +86,15 @@ fetch all from later;
 fetch first from later;
 fetch last from later;
 rollback;
+-- A match with a fixed pattern cannot fail, and any other one can.
+create table entity (id int primary key, name text);
+create table attribute (id int primary key, entity int, value text);
+insert into entity values (1, 'a'), (2, 'b');
+insert into attribute values (1, 1, 'x'), (2, 2, 'y');
+select e.id from entity e join attribute a on a.entity = e.id where e.name like 'a%' or a.value like 'y%' order by 1;
+select e.id from entity e left join attribute a on a.entity = e.id where e.name ilike '%A%' or a.value ~ 'z' or a.value !~* a.value order by 1;
+select id from entity e where id in (select entity from attribute a where a.id = e.id and a.value like 'x%');
+select id from entity e where id not in (select entity from attribute a where a.id = e.id and a.value not like e.name);
+select e.id, s.m from entity e, lateral (select value like 'x%' m from attribute a where a.entity = e.id) s order by 1;
+select lag(name like 'a%') over (order by id) from entity order by id;
+select name ~ 'a' from entity order by id for update skip locked;
