@@ -309,6 +309,10 @@ def test_explain_follows_the_time_of_a_prepared_query(connection, marks):
         ["BEGIN", "SET LOCAL {time}", "DECLARE c CURSOR FOR {query}; FETCH c"],
         ["BEGIN", "SELECT lo_create(7)", "SET LOCAL {time}", "SELECT lo_get(7)"],
         ["SET {time}", "DO $$ DECLARE n int; BEGIN {query} INTO n; END $$"],
+        ["BEGIN", "CREATE TEMP TABLE r (v int)", "SET LOCAL {time}", "INSERT INTO r {query}"],
+        ["BEGIN", "SET LOCAL {time}", "WITH q AS ({query}) UPDATE aged SET v = (TABLE q)"],
+        ["BEGIN", "SET LOCAL {time}", "UPDATE aged SET v = v + 1 WHERE id = 1"],
+        ["BEGIN", "SET LOCAL {time}", "SELECT v FROM aged WHERE id = 1 FOR SHARE"],
         ["CREATE FUNCTION f() RETURNS int SET {time} LANGUAGE sql AS '{query}'", "SELECT f()"],
         [
             "CREATE FUNCTION f(OUT n int) STABLE SET {time} LANGUAGE plpgsql"

@@ -206,7 +206,7 @@ async def new_context(
         check_rights(session, plan)
         if not plan.is_read_only and will_run:
             check_write(session, plan)
-        if session.settings.as_of and will_run and plan.is_read_only:
+        if session.settings.as_of and will_run:
             as_of.refuse_unfollowed(session, plan.bound.relations)
         # COPY has the plan of an INSERT, but no values for it.
         has_values = len(parameters) >= len(plan.bound.parameters)
@@ -328,7 +328,7 @@ async def admit_point(session: SessionContext, plan: PreparedPlan, point: PointP
     if block.read_timestamp:
         check_definitions(session, plan)
     check_rights(session, plan)
-    if session.settings.as_of and is_read:
+    if session.settings.as_of:
         as_of.refuse_unfollowed(session, plan.bound.relations)
     transaction, locks = block.transaction, point_locks(plan, point)
     if not is_read:
