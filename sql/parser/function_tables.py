@@ -103,7 +103,7 @@ class FunctionTableParser(AsOfParser):
 
     def _function_alias(self) -> Alias | None:
         """func_alias_clause: an alias may also carry column types."""
-        if self.accept("as"):
+        if not self.at_as_of() and self.accept("as"):
             if self.kinds[self.pos] == "(":
                 return self._typed_columns("")
         elif self.kinds[self.pos] not in COL_ID:

@@ -339,3 +339,8 @@ def test_a_variable_that_is_set_in_a_block_holds_for_the_next_ones(connection, m
     connection.execute(f"BEGIN AS OF SYSTEM TIME '{marks['second']}'")
     assert rows(connection, "SELECT sum(v) FROM aged") == [(62,)]
     connection.rollback()
+
+
+def test_a_time_may_follow_a_function_without_an_alias(connection, marks):
+    text = f"SELECT sum(v) FROM aged, generate_series(1, 2) AS OF SYSTEM TIME '{marks['first']}'"
+    assert rows(connection, text) == [(60,)]
