@@ -233,8 +233,13 @@ def _key_part(context: ExecutionContext, table_id: int, place: int, tid: Tid) ->
 
 
 def _key_parts(context: ExecutionContext, table_id: int, place: int, tids: ArrayValue) -> Datum:
-    parts = tuple(tid and _key_part(context, table_id, place, tid) for tid in tids.elements)
-    return ArrayValue(parts, (len(parts),), (1,)) if parts else tids
+    """Do the same for an array. The recheck of each changed row asks for the same one again."""
+    known = context.cache.get((_key_parts, table_id, place))
+    if known is None or known[0] is not tids:
+        parts = tuple(tid and _key_part(context, table_id, place, tid) for tid in tids.elements)
+        keys = ArrayValue(parts, (len(parts),), (1,)) if parts else tids
+        known = context.cache[_key_parts, table_id, place] = tids, keys
+    return known[1]
 
 
 def _nearest_key(context: ExecutionContext, table_id: int, tid: Tid) -> int:
