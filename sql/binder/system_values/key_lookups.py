@@ -22,7 +22,7 @@ from sql.binder.state import var_of
 from sql.binder.system_values.flow import is_correlated
 from sql.binder.tree import called_function, transform, walk
 from sql.functions.columns import system_columns as calls
-from sql.functions.columns.shown_ctids import membership
+from sql.functions.columns.given_ctids import membership
 from sql.span import NO_SPAN
 from sql.types.catalog import BOOL, INT4, RECORD
 

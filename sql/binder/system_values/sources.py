@@ -11,7 +11,7 @@ from sql.binder.system_values.marks import CtidSource, Mark
 from sql.binder.system_values.refusals import refused
 from sql.catalog.descriptors.policies import POLICY_ROW
 from sql.catalog.keys import has_rowid, row_identity
-from sql.functions.columns import shown_ctids, write_order
+from sql.functions.columns import given_ctids, shown_ctids, write_order
 from sql.functions.columns import system_columns as calls
 from sql.span import NO_SPAN
 from sql.types.catalog import BOOL, OID, TID
@@ -113,7 +113,7 @@ def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr
             value = _after_lock(flow, call, calls.LOCKED_CTID[when], scan)
     if source in known.sought:
         copy = b.CallExpr(calls.in_form_of(call.function, calls.MAY_BE_COPY), call.args, BOOL)
-        value = b.CallExpr(shown_ctids.SOUGHT, (root_of(source), value, copy), TID)
+        value = b.CallExpr(given_ctids.SOUGHT, (root_of(source), value, copy), TID)
     if flow.state.needs.view_privileges and (source in known.shown or source in known.probed):
         value, address = (_guarded(flow, each, table, source) for each in (value, address))
     flow.note_address(bare := value, address)
@@ -142,7 +142,7 @@ def given(flow: ValueFlow, value: b.BoundExpr, other: Mark | None) -> b.BoundExp
     """Return a value that is compared with, or stands beside, one with the mark ``other``."""
     for root in _sought_roots(flow, value, other):
         value = b.CallExpr(
-            shown_ctids.giving(value.type), (root, value), value.type, typmod=value.typmod
+            given_ctids.giving(value.type), (root, value), value.type, typmod=value.typmod
         )
     return value
 
@@ -152,7 +152,7 @@ def given_rows(
 ) -> b.LogicalPlan:
     """Do the same for a column of a query."""
     for root in _sought_roots(flow, column, other):
-        rows = b.FilterPlan(rows, b.CallExpr(shown_ctids.IS_GIVEN, (root, column), BOOL))
+        rows = b.FilterPlan(rows, b.CallExpr(given_ctids.IS_GIVEN, (root, column), BOOL))
     return rows
 
 

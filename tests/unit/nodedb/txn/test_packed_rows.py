@@ -13,7 +13,7 @@ from nodedb.kv.keys import HEADER_BYTES, is_row_key
 from nodedb.storage.codecs import compression, packed_rows
 from nodedb.storage.codecs.long_values import CHUNK_BYTES
 from nodedb.storage.codecs.packed_rows import GROWTH_MAX, PACKED_TAG, packed, plain_bytes, unpacked
-from nodedb.storage.codecs.stamps import stamped, unstamped
+from nodedb.storage.codecs.stamps import stamped, unstamped, xmin_and_serial
 from nodedb.storage.row_codec import encode_stored
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.rows.writes.long_writes import as_archived, references_in
@@ -255,3 +255,13 @@ def test_a_damaged_block_is_reported(large: User, place: int) -> None:
     for wanted in ("doc", "doc -> 'm0'"):
         assert large.fails(f"SELECT {wanted} FROM t") == "XX001 a compressed value is damaged"
     assert large.run("SELECT doc #>> '{m39,number}' FROM t") == [("39",)]
+
+
+@pytest.mark.parametrize(
+    ("stored", "serial"),
+    [("9207d702c1fe584d00000009", None), ("9207d802c1fe584d000000000000000500000009", 5)],
+    ids=["short", "long"],
+)
+def test_the_bytes_of_a_stamp_are_a_format(stored, serial):
+    assert stamped(b"\x91\x07", 9, serial).hex() == stored
+    assert xmin_and_serial(1, bytes.fromhex(stored)) == (9, serial or 9)
