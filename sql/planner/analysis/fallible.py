@@ -78,7 +78,8 @@ def _is_total(node: Any) -> bool:
     match node:
         case b.CallExpr() if node.function.call is None and node.function.oid < FIRST_USER_ID:
             name = node.operator.name if node.operator else node.function.name
-            return name in _TOTAL or (name in _MATCHING and not reads(node.args[1], None))
+            has_fixed_pattern = not any(reads(each, None) for each in node.args[1:])
+            return name in _TOTAL or (name in _MATCHING and has_fixed_pattern)
         case b.ScalarArrayExpr():
             return node.operator.is_builtin and node.operator.name in _TOTAL
         case b.CastExpr() if node.typmod < 0:

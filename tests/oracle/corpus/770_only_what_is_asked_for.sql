@@ -98,3 +98,4 @@ select id from entity e where id not in (select entity from attribute a where a.
 select e.id, s.m from entity e, lateral (select value like 'x%' m from attribute a where a.entity = e.id) s order by 1;
 select lag(name like 'a%') over (order by id) from entity order by id;
 select name ~ 'a' from entity order by id for update skip locked;
+select lead(~id) over (order by id) from entity order by id;
