@@ -231,33 +231,36 @@ def _batch_decoder(
     expects_packed = False
 
     def decode(values: Sequence[bytes], skip: int) -> list[Row]:
+        # This must not call itself: as a cycle it would stay until a full garbage collection.
         nonlocal fast, convert_rest, is_by_fields, expects_packed
         payloads = map(itemgetter(slice(skip, None)), values) if skip else values
         data = b"".join((_ARRAY32(_ARRAY32_TAG, len(values)), *payloads))
         rows: Any
-        try:
-            rows = fast(data)
-        except (msgspec.ValidationError, HasLongValues, _HasStamp, _HasCompressed):
-            # Rows of another version of the table, a datum in a form of its own, or an extension.
-            has_packed = PACKED_TAG in map(itemgetter(skip), values)
+        while True:
+            try:
+                rows = fast(data)
+            except (msgspec.ValidationError, HasLongValues, _HasStamp, _HasCompressed):
+                # Rows of another version of the table, a datum in its own form, or an extension.
+                has_packed = PACKED_TAG in map(itemgetter(skip), values)
+            else:
+                return rows if convert_rest is None else convert_rest(rows)
             if has_packed and not expects_packed:
                 is_by_fields = expects_packed = True
                 fast, convert_rest = _packed_decoder(wanted, columns)
-                return decode(values, skip)
-            if not is_by_fields and STAMP_MARK in data:
+            elif not is_by_fields and STAMP_MARK in data:
                 is_by_fields = True  # That passes over stamps, of which more will come.
                 fast, convert_rest = _typed_decoder(
                     expected, from_stored, columns, is_by_fields=True
                 )
-                return decode(values, skip)
-            rows = _decode_many(data)
-            if STAMP_MARK in data:
-                rows = [row[:-1] if is_stamp(row[-1]) else row for row in rows]
-            rows = [row + filler[len(row) :] if len(row) < count else row[:count] for row in rows]
-            if has_packed:
-                rows = [_with_wanted(row, columns) for row in rows]
-            return _without_references(convert(rows), columns) if MARK in data else convert(rows)
-        return rows if convert_rest is None else convert_rest(rows)
+            else:
+                break
+        rows = _decode_many(data)
+        if STAMP_MARK in data:
+            rows = [row[:-1] if is_stamp(row[-1]) else row for row in rows]
+        rows = [row + filler[len(row) :] if len(row) < count else row[:count] for row in rows]
+        if has_packed:
+            rows = [_with_wanted(row, columns) for row in rows]
+        return _without_references(convert(rows), columns) if MARK in data else convert(rows)
 
     return decode
 

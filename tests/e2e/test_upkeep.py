@@ -121,6 +121,7 @@ def test_the_automatic_analyze_of_a_wide_table_takes_little_memory(store):
         for number in range(999):
             assert client.execute(f"SELECT sum(c{number}) FROM wide").fetchall() == [(1830,)]
         client.execute("INSERT INTO wide (c0) VALUES (1)")
+        assert peak_mb() - before < 150
 
 
 def test_reindex_concurrently_of_a_table_passes_over_invalid_indexes(connection):

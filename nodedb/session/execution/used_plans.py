@@ -43,6 +43,8 @@ VALUES_BYTES_MAX: Final = 64 * 1024
 PLAN_LENGTH_MAX: Final = 32 * 1024
 QUICK_SECONDS: Final = 0.005
 """A slower call has its plan written out at once: that adds little, and the plan may be large."""
+COLUMNS_MAX: Final = 200
+"""So has a plan whose tables have more columns together: it holds some 300 bytes for each."""
 _PLAN_PER_CHARACTER: Final = 8
 """About how much longer a plan is than its statement."""
 _MOMENT_SECONDS: Final = 0.002
@@ -93,11 +95,18 @@ def note_plan(
     record.is_by_key = plan.kind != "insert" and bool(plan.point or plan.route)
     clock = session.node.clock
     new = UnwrittenPlan(plan_id, clock.wall_us(), plan, _PLAN_PER_CHARACTER * len(account.text))
-    if chooses_partitions or clock.monotonic() - session.work_start > QUICK_SECONDS:
+    is_slow = clock.monotonic() - session.work_start > QUICK_SECONDS
+    if chooses_partitions or is_slow or _is_wide(session, prepared):
         account.ledger.add_plan(record, _written(new, context))
     else:
         account.ledger.unwritten[account.key] = record
         account.ledger.add_plan(record, new)
+
+
+def _is_wide(session: SessionContext, prepared: PreparedStatement) -> bool:
+    relations = () if prepared.plan is None else prepared.plan.bound.relations
+    tables = filter(None, map(session.catalog().snapshot.table, relations))
+    return sum(len(each.columns) for each in tables) > COLUMNS_MAX
 
 
 def _example(session: SessionContext, prepared: PreparedStatement) -> StatementExample:

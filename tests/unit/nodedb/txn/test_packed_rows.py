@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import weakref
 from random import Random
 from typing import Any
 
@@ -14,9 +15,10 @@ from nodedb.storage.codecs import compression, packed_rows
 from nodedb.storage.codecs.long_values import CHUNK_BYTES
 from nodedb.storage.codecs.packed_rows import GROWTH_MAX, PACKED_TAG, packed, plain_bytes, unpacked
 from nodedb.storage.codecs.stamps import stamped, unstamped, xmin_and_serial
-from nodedb.storage.row_codec import encode_stored
+from nodedb.storage.row_codec import encode_stored, row_codec
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.rows.writes.long_writes import as_archived, references_in
+from sql.types.catalog import INT4
 from tests.lib.documents import order_document
 from tests.lib.long_values_script import SCRIPT
 from tests.unit.nodedb.session.session_world import Sessions, User
@@ -265,3 +267,11 @@ def test_a_damaged_block_is_reported(large: User, place: int) -> None:
 def test_the_bytes_of_a_stamp_are_a_format(stored, serial):
     assert stamped(b"\x91\x07", 9, serial).hex() == stored
     assert xmin_and_serial(1, bytes.fromhex(stored)) == (9, serial or 9)
+
+
+def test_a_batch_decoder_is_freed_without_a_garbage_collection():
+    decode = row_codec([INT4], [None]).batch_decoder(frozenset((0,)))
+    assert decode([stamped(b"\x91\x07", 9)], 0) == [(7,)]
+    left = weakref.ref(decode)
+    del decode
+    assert left() is None

@@ -24,6 +24,16 @@ def test_a_text_is_tokenized_once(user, monkeypatch, text):
     assert sum("once" in call.args[0] for call in scan.call_args_list) == 1
 
 
+@pytest.mark.parametrize("text", ["SELECT sum(c1) FROM wide", "INSERT INTO wide (c1) VALUES (1)"])
+def test_the_plan_of_a_wide_table_is_not_kept(user, monkeypatch, text):
+    monkeypatch.setattr(used_plans, "QUICK_SECONDS", float("inf"))
+    user.run(f"CREATE TABLE wide ({', '.join(f'c{n} int' for n in range(300))})")
+    user.run(text)
+    ledger = user.context.node.statements.ledger
+    assert not ledger.unwritten
+    assert any(each.plans for each in ledger.forms.values())
+
+
 @pytest.mark.parametrize("by_monitor", [False, True])
 def test_a_plan_is_shown_as_it_was_at_its_first_use(user, by_monitor):
     text, node = "UPDATE t SET v = id WHERE v > id", user.context.node
