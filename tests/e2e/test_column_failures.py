@@ -28,6 +28,7 @@ USES = (
     "SELECT count(CASE WHEN {} > 5 THEN 1 ELSE 1 END) FROM t",
     "SELECT count(*) FILTER (WHERE {} > 5) FROM t",
     "SELECT count(*) FROM (SELECT {} FROM t ORDER BY 1) q",
+    "SELECT sum(x.n + ({})) FROM t LEFT JOIN (SELECT j n FROM k WHERE j <> id) x ON n = id",
 )
 LIMITED = "SELECT {} FROM t ORDER BY j, id LIMIT 2"
 """It fails on one node. In a cluster the groups choose the first rows, and only these are computed."""

@@ -48,6 +48,7 @@ from sql.planner.columnar.values import (
     UNKNOWN_WIDTH,
     EngineValue,
     comparable,
+    computing,
     constant,
     may_fail,
     one_of,
@@ -548,7 +549,9 @@ class QueryTranslator:
         ]
         if any(datum is None for datum in datums):
             return self._constant(None, call.type)
-        return translate(functions.Call(args, datums, call.type.base, self._is_utc))
+        result = translate(functions.Call(args, datums, call.type.base, self._is_utc))
+        varying = [arg for arg, d in zip(args, datums, strict=True) if d is functions.VARYING]
+        return computing(varying[1:], result)
 
     def _cast(self, cast: b.CastExpr) -> EngineValue:
         is_builtin = cast.cast is None or not (cast.cast.function and cast.cast.function.call)

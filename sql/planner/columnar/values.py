@@ -116,6 +116,17 @@ def may_fail(sql: str) -> bool:
     return _MAY_FAIL in sql
 
 
+def computing(operands: Sequence[EngineValue], result: EngineValue) -> EngineValue:
+    """Return a strict call that computes those of its later operands that may fail.
+
+    The engine leaves them out if an earlier operand is NULL in a whole batch.
+    """
+    tests = " OR ".join(f"{each.sql} IS NULL" for each in operands if may_fail(each.sql))
+    if not tests:
+        return result
+    return result._replace(sql=f"(CASE WHEN {tests} THEN NULL ELSE {result.sql} END)")
+
+
 def checked_integer(sql: str) -> str:
     """Return an integer that may overflow, in a form that the optimizer does not see through.
 
