@@ -8,6 +8,7 @@ The grammar means to leave nothing open. If calls, locks or an error differ, Pos
 again with other plans, and the statement counts as open if its own answer changes. Rows never do.
 """
 
+import re
 import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
@@ -44,6 +45,12 @@ _OTHER_PLANS: Final = tuple(
 )
 _LEFT_OUT: Final = ("canceling statement due to statement timeout", "FULL JOIN is only supported")
 _CALLS: Final = "select site, count(*), sum(value), sum(value::int8 * value) from calls group by 1"
+_EXTREME: Final = re.compile(r"\b(min|max)\(")
+_PLAIN_EXTREMES: Final = (
+    "create aggregate plain_min(int) (sfunc = int4smaller, stype = int)",
+    "create aggregate plain_max(int) (sfunc = int4larger, stype = int)",
+)
+"""Without a sort operator, PostgreSQL always computes them as aggregates."""
 _UNORDERED: Final = Case(())
 
 Outcome = dict[str, Answer]
@@ -158,15 +165,18 @@ class _Comparison:
         return answer.error.get("C") or ("no rows" if answer.tag.endswith(" 0") else "rows"), found
 
     def _is_as_written(self, statement: Statement, got: Outcome) -> bool:
-        """Tell whether the node has done what PostgreSQL does if it keeps nested LATERALs apart.
+        """Tell whether the node has done what PostgreSQL does under a plan that no setting forces.
 
-        PostgreSQL merges them, and then picks the join order by cost. So the inner one runs either
-        for the rows that the outer joins keep, or for all rows, and no setting forces the former.
+        PostgreSQL merges nested LATERALs, and then picks the join order by cost. So the inner one
+        runs either for the rows that the outer joins keep, or for all rows. It also decides by cost
+        whether ``min`` and ``max`` become a query with LIMIT 1, which tests a constant argument for
+        NULL, and so computes it, even if there is no row.
         """
-        text = _fenced(statement.text)
-        if text == statement.text:
-            return False
-        return not _differs(self._postgres.outcome(replace(statement, text=text)), got)
+        texts = {_fenced(statement.text), _EXTREME.sub(r"plain_\1(", statement.text)}
+        return any(
+            not _differs(self._postgres.outcome(replace(statement, text=text)), got)
+            for text in texts - {statement.text}
+        )
 
     def _is_open(self, statement: Statement, expected: Outcome) -> bool:
         """Tell whether PostgreSQL's outcome depends on its plan, or its planner raises the error."""
@@ -260,7 +270,7 @@ def run_strategies(
         for world in worlds:
             definitions = StrategyWorld(seed, world).definitions()
             node.define(definitions)
-            postgres.define([*definitions, _POSTGRES_SETTINGS])
+            postgres.define([*definitions, *_PLAIN_EXTREMES, _POSTGRES_SETTINGS])
             for number in numbers:
                 make = partial(statement_of, seed, f"{world}/{number}")
                 end, found = comparison.judge(statement := make(), modes)
