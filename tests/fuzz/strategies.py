@@ -32,7 +32,9 @@ _CALLS_MAX: Final = 400
 """A statement with more rows or calls is left out, for speed."""
 # With Memoize, PostgreSQL would skip the calls and locks of a LATERAL query for a repeated key.
 _POSTGRES_SETTINGS: Final = "set jit = off; set enable_memoize = off; set statement_timeout = '1s'"
-_OTHER_PLANS: Final = tuple(
+_NODE_SETTINGS: Final = "set statement_timeout = '35s'"
+"""In ``eager``, a correlated sub-query may ask the columnar engine ten thousand times."""
+_OTHER_METHODS: Final = tuple(
     "; ".join(f"set local enable_{method} = off" for method in methods.split())
     for methods in (
         "hashjoin mergejoin",
@@ -42,6 +44,11 @@ _OTHER_PLANS: Final = tuple(
         "seqscan sort",
         "indexscan indexonlyscan bitmapscan incremental_sort",
     )
+)
+_OTHER_PLANS: Final = (
+    *_OTHER_METHODS,
+    # A LATERAL query's own joins come first, as they do when the outer table is large.
+    "set local join_collapse_limit = 1; set local enable_nestloop = off",
 )
 _LEFT_OUT: Final = ("canceling statement due to statement timeout", "FULL JOIN is only supported")
 _CALLS: Final = "select site, count(*), sum(value), sum(value::int8 * value) from calls group by 1"
@@ -269,7 +276,7 @@ def run_strategies(
         comparison = _Comparison(node, postgres)
         for world in worlds:
             definitions = StrategyWorld(seed, world).definitions()
-            node.define(definitions)
+            node.define([*definitions, _NODE_SETTINGS])
             postgres.define([*definitions, *_PLAIN_EXTREMES, _POSTGRES_SETTINGS])
             for number in numbers:
                 make = partial(statement_of, seed, f"{world}/{number}")
