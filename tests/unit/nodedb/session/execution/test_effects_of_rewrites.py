@@ -132,3 +132,10 @@ def test_a_join_hashes_on_a_computed_column_of_a_lateral_query(users):
     assert users[0].run(query) == [(3,)]
     plan = [line for (line,) in users[0].run(f"EXPLAIN {query}")]
     assert any("Hash Cond" in line and "* 2" in line for line in plan), plan
+
+
+def test_a_lateral_query_with_a_nested_one_computes_only_what_is_asked_for(users):
+    outer = "SELECT t.a, 6 / t.a q, i.n FROM many t, LATERAL (SELECT t.a + 1 n) i WHERE t.id = f.id"
+    users[0].run("SET nodedb.strategies = auto")
+    query = f"SELECT sum(o.q) FILTER (WHERE o.a <> 0) FROM few f, LATERAL ({outer}) o"
+    assert users[0].run(query) == [(17,)]
