@@ -345,15 +345,14 @@ def test_a_node_that_is_saturated_with_reads(store: Path, doctor: Doctor) -> Non
 @pytest.mark.slow
 def test_a_node_near_its_memory(store: Path, doctor: Doctor) -> None:
     with running(store, "--memory-bytes", str(256 << 20)) as node:
-        # A transaction is refused long before the node is full, so the limit is near.
+        # A statement is refused long before the node is full, so the limit is near.
         ((used,),) = query(node, "SELECT memory_bytes FROM nodedb_internal.node_health")
         doctor.at("--store", store, "--threshold", f"memory_share={(used / (1 << 20) + 16) / 256}")
         assert "memory-short" not in doctor.checks()
-        hoarder = node.connect(autocommit=False)
-        hoarder.execute("CREATE TABLE t (a text); SET max_transaction_bytes = '1GB'")
-        for _ in range(60):
+        hoarder = node.connect()
+        for number in range(12):  # Settings stay in memory, while written rows would go to disk.
             hoarder.execute(
-                "INSERT INTO t SELECT repeat(md5(g::text), 30) FROM generate_series(1, 4000) g"
+                f"SELECT set_config('hoard.n{number}', repeat('x', 6 << 20), false) = ''"
             )
             if "memory-short" in doctor.checks():
                 break
