@@ -33,6 +33,7 @@ from nodedb.runtime.errors import StartAgain, StorageError
 from nodedb.runtime.memory import UNLIMITED_BYTES, process_limits
 from nodedb.runtime.system.cores import usable_cores
 from nodedb.runtime.system.processes import can_supervise
+from nodedb.runtime.system.stacks import bound_thread_stacks
 from nodedb.runtime.version import describe_build
 from nodedb.server.multiprocess import layout
 from nodedb.server.multiprocess.process_slot import ProcessSlot, take_slot
@@ -234,6 +235,7 @@ def _run_process(
 ) -> int:
     # numpy, which an extension may load, would start a thread for each core; no product is large.
     os.environ.setdefault("OPENBLAS_NUM_THREADS", "1")
+    bound_thread_stacks()
     # What the modules define lives as long as the process: looking for garbage among it, while they
     # are imported or afterwards, takes a fifth of the start and finds next to nothing.
     gc.disable()

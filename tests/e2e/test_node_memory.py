@@ -246,3 +246,14 @@ def test_only_a_superuser_raises_the_limit(node: NodeProcess) -> None:
         pytest.raises(psycopg.errors.InsufficientPrivilege),
     ):
         clerk.execute("SET max_transaction_bytes = '2GB'")
+
+
+def test_threads_take_no_more_memory_under_a_wide_stack_limit(tmp_path: Path) -> None:
+    """A process that has run a node passes such a limit on."""
+    with (
+        limited(100 * MIB, resource.RLIMIT_STACK),
+        running(tmp_path / "store", "--memory-bytes", str(256 * MIB)) as node,
+        node.connect() as connection,
+    ):
+        length = connection.execute("SELECT length(repeat('x', 24 << 20))").fetchone()
+        assert length == (24 * MIB,)

@@ -3,6 +3,9 @@
 import contextlib
 import ctypes
 import resource
+from typing import Final
+
+THREAD_STACK_BYTES: Final = 8 << 20
 
 
 def grow_main_stack(wanted_bytes: int) -> int:
@@ -33,10 +36,14 @@ def main_stack_top() -> int | None:
     return None
 
 
-def set_thread_stacks(byte_count: int) -> None:
-    """Give new threads stacks of this size, where they would be as large as the main thread's."""
+def bound_thread_stacks() -> None:
+    """Give new threads stacks of the usual size, whatever limit the process has inherited.
+
+    glibc makes them as large as the main thread's limit, and they count against RLIMIT_DATA in
+    full. A node raises that limit to 100 MB, and so passes it on to every process that it starts.
+    """
     library, attributes = ctypes.CDLL(None), (ctypes.c_long * 16)()
     if hasattr(library, "pthread_setattr_default_np"):
         library.pthread_attr_init(attributes)
-        library.pthread_attr_setstacksize(attributes, ctypes.c_size_t(byte_count))
+        library.pthread_attr_setstacksize(attributes, ctypes.c_size_t(THREAD_STACK_BYTES))
         library.pthread_setattr_default_np(attributes)

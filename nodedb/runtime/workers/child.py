@@ -13,7 +13,6 @@ from nodedb.runtime.system import processes, stacks
 LENGTH: Final = struct.Struct(">I")
 """Before each message."""
 _NICENESS: Final = 5
-_STACK_BYTES: Final = 8 << 20
 
 
 def become_child() -> int:
@@ -31,8 +30,7 @@ def become_child() -> int:
     if select.select([pipe], [], [], 0)[0]:
         sys.exit()
     processes.be_killed_first()
-    # Ten threads with stacks as wide as the node's would fill an RLIMIT_DATA of 1 GiB.
-    stacks.set_thread_stacks(_STACK_BYTES)
+    stacks.bound_thread_stacks()
     return int(sys.argv[-1])
 
 
