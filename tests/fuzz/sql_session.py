@@ -51,6 +51,8 @@ class Session:
 
     def __init__(self, address: tuple[str, int], user: str, database: str) -> None:
         self.address = address
+        self.answer_seconds = ANSWER_SECONDS
+        """How long each step may take."""
         self._startup = startup(user, database, client_encoding="UTF8")
         self._socket: socket.socket | None = None
 
@@ -86,9 +88,8 @@ class Session:
 
     def answers(self, count: int) -> list[Answer]:
         """Read the answers to the steps that were sent last."""
-        deadline = time.monotonic() + ANSWER_SECONDS
         try:
-            return [self._read_answer(deadline) for _ in range(count)]
+            return [self._read_answer() for _ in range(count)]
         except OSError as error:
             self.close()
             raise NoReply(f"no answer: {error!r}") from error
@@ -108,9 +109,9 @@ class Session:
         del self._buffer[:count]
         return data
 
-    def _read_answer(self, deadline: float = float("inf")) -> Answer:
+    def _read_answer(self) -> Answer:
         """Read up to ReadyForQuery."""
-        deadline = min(deadline, time.monotonic() + ANSWER_SECONDS)
+        deadline = time.monotonic() + self.answer_seconds
         answer = Answer()
         while True:
             head = self._read(5, deadline)

@@ -32,8 +32,10 @@ _CALLS_MAX: Final = 400
 """A statement with more rows or calls is left out, for speed."""
 # With Memoize, PostgreSQL would skip the calls and locks of a LATERAL query for a repeated key.
 _POSTGRES_SETTINGS: Final = "set jit = off; set enable_memoize = off; set statement_timeout = '1s'"
-_NODE_SETTINGS: Final = "set statement_timeout = '35s'"
-"""In ``eager``, a correlated sub-query may ask the columnar engine ten thousand times."""
+_NODE_SECONDS: Final = 120
+"""In ``eager``, a correlated sub-query may ask the columnar engine ten thousand times. In ``plain``,
+it computes a recursive WITH anew for each outer row."""
+_NODE_SETTINGS: Final = f"set statement_timeout = '{_NODE_SECONDS}s'"
 _OTHER_METHODS: Final = tuple(
     "; ".join(f"set local enable_{method} = off" for method in methods.split())
     for methods in (
@@ -69,6 +71,7 @@ class _Server:
 
     def __init__(self, dsn: str) -> None:
         self._session, self._other = session_of(dsn), session_of(dsn)
+        self._session.answer_seconds += _NODE_SECONDS
 
     def close(self) -> None:
         self._session.close()

@@ -44,7 +44,7 @@ PLAN_LENGTH_MAX: Final = 32 * 1024
 QUICK_SECONDS: Final = 0.005
 """A slower call has its plan written out at once: that adds little, and the plan may be large."""
 COLUMNS_MAX: Final = 200
-"""So has a plan whose tables have more columns together: it holds some 300 bytes for each."""
+"""A plan whose tables have more columns is written out at once: it holds 300 bytes for each."""
 _PLAN_PER_CHARACTER: Final = 8
 """About how much longer a plan is than its statement."""
 _MOMENT_SECONDS: Final = 0.002
