@@ -216,6 +216,8 @@ VERSIONED_BACKUPS: Final = Feature(20, "0.5.0")
 
 # Release 0.6.0
 
+LAST_RELEASE: Final = Feature(21, "0.6.0")
+"""Nodes serve clients; a cluster below this version has to change over first."""
 REPLICA_READS: Final = Feature(21, "0.6.0")
 """Followers, and all processes of a node, answer strong reads."""
 PACKED_ROWS: Final = Feature(21, "0.6.0")

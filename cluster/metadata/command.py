@@ -253,6 +253,10 @@ class ClusterVersionBump(_Strict, frozen=True, tag=15):
     to_version: int
 
 
+class ChangeOver(ClusterVersionBump, frozen=True, tag=101):
+    """The same for a cluster that was stopped: a member that lacks ``to_version`` stays out."""
+
+
 class Setting(_Strict, frozen=True, tag=16):
     """Set a cluster setting (``node_id`` 0) or one node's own; None takes it back."""
 
@@ -434,6 +438,7 @@ Command = Union[
     RemoveMember,
     LeadershipTransfer,
     ClusterVersionBump,
+    ChangeOver,
     Setting,
     BootstrapCluster,
     CaTrustChange,

@@ -316,8 +316,13 @@ class ClusterData:
         return len(self.groups) > _GROUPS_WITHOUT_CHOICE
 
     @property
+    def is_served(self) -> bool:
+        """Tell whether this is a cluster whose members can serve clients; for good."""
+        return features.LAST_RELEASE.is_active(self.cluster_version) and bool(self.groups)
+
+    @property
     def is_distributed(self) -> bool:
-        """Tell whether every process coordinates its sessions' transactions; for good."""
+        """Tell whether the cluster has epochs, as the entries of an older log are applied."""
         if len(self.groups) > _GROUPS_WITHOUT_CHOICE:
             return features.DISTRIBUTED.is_active(self.cluster_version)
         return features.ALWAYS_DISTRIBUTED.is_active(self.cluster_version) and bool(self.groups)

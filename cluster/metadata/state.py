@@ -36,6 +36,7 @@ from cluster.metadata.command import (
     CatalogCommand,
     CatalogFence,
     CaTrustChange,
+    ChangeOver,
     ChangeSlot,
     ClusterVersionBump,
     Command,
@@ -267,7 +268,7 @@ def _bump_version(data: ClusterData, command: ClusterVersionBump, index: int) ->
         return CommandRefused(
             f"the cluster version is {data.cluster_version}, not {command.from_version}", "conflict"
         )
-    for node_id, node in sorted(data.nodes.items()):
+    for node_id, node in () if isinstance(command, ChangeOver) else sorted(data.nodes.items()):
         if node.wire_version < wanted and node.state != "decommissioned":
             return CommandRefused(
                 f"node {node_id} speaks wire version {node.wire_version} only", "state"

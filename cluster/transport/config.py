@@ -5,6 +5,8 @@ from __future__ import annotations
 import dataclasses
 from typing import Final
 
+from cluster import features
+
 FRAME_BYTES_MAX: Final = 64 * 1024 * 1024
 """Upper bound of a frame's payload, so of a message, a request and an answer."""
 HANDSHAKE_BYTES_MAX: Final = 16 * 1024
@@ -22,8 +24,8 @@ WIRE_VERSION: Final = 22
 
 ``cluster.features`` lists what each version has brought.
 """
-WIRE_VERSION_MIN: Final = 1
-"""The oldest one."""
+WIRE_VERSION_MIN: Final = features.LAST_RELEASE.version
+"""The oldest one, which is that of the last release."""
 
 
 @dataclasses.dataclass(frozen=True, slots=True, kw_only=True)

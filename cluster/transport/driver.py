@@ -202,7 +202,19 @@ class TcpTransport:
         """Demand, per node id, a certificate with this key or for this host; others need none."""
         self._pins = dict(pins)
 
+    def admit_anew(self) -> None:
+        """End the connections of the peers that ``admit`` refuses by now."""
+        for connection in list(self.connections):
+            peer = None if connection.session is None else connection.session.peer
+            if peer is not None and (reason := self.admit(peer)):
+                connection.fail(reason)
+
     # What is known.
+
+    def peers(self) -> list[Peer]:
+        """Return who has proved itself on each connection."""
+        sessions = (connection.session for connection in self.connections)
+        return [each.peer for each in sessions if each is not None and each.peer is not None]
 
     def certificates(self) -> list[CertificateInfo]:
         """Return the certificates in use, with their expiry; none without TLS."""

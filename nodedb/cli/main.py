@@ -41,6 +41,7 @@ from nodedb.server.node.departure import has_departed, has_departed_while_down, 
 from nodedb.server.node.former_stores import set_aside
 from nodedb.server.node.service_manager import ServiceManager
 from nodedb.server.node.stop_signals import was_told_to_stop
+from nodedb.storage.store import is_of_earlier_release
 from sql.release import RELEASE
 
 _MODULES: Final = {
@@ -216,9 +217,25 @@ def _run_node(
             "INSECURE: clients from loopback%s are trusted without a password or encryption",
             "".join(f", {network}" for network in config.insecure_network),
         )
+    if status := _check_older_peers(config):
+        return status
     if is_supervised:
         return _run_supervisor(config, count, given)
     return _run_process(config, read_config, None)
+
+
+def _check_older_peers(config: NodeConfig) -> int:
+    """Return the exit status if the store has to stay as an earlier release left it, else 0."""
+    if not is_of_earlier_release(str(config.store)) or layout.secret_path(config.store).exists():
+        return 0
+    from cluster.transport.credentials.driver import CredentialsError  # noqa: PLC0415
+    from nodedb.server.node.older_peers import refuse_older_peers  # noqa: PLC0415  only once
+
+    async def check() -> int:
+        await refuse_older_peers(config)
+        return 0
+
+    return _run_loop(check(), (StorageError, ValueError, CredentialsError))
 
 
 def _run_supervisor(config: NodeConfig, count: int, given: Sequence[str]) -> int:

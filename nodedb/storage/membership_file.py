@@ -28,9 +28,15 @@ from cluster.membership.catalog import Identity, RoutingSnapshot, SavedMembershi
 from cluster.membership.lineage import KnownMarks, Lineage
 from nodedb.runtime.errors import StorageError, StoreMismatch
 from nodedb.storage.files.log_file import sync_directory
-from nodedb.storage.files.small_files import RealRecordDirectory, RecordDirectory, SmallFiles
+from nodedb.storage.files.small_files import (
+    RealRecordDirectory,
+    RecordDirectory,
+    SmallFiles,
+    read_small_file,
+)
 from nodedb.storage.store import StoreDirectory
 
+_FOLDER: Final = "membership"
 _IDENTITY: Final = "identity.json"
 _TOPOLOGY: Final = "topology.json"
 _ROUTING: Final = "routing.json"
@@ -49,7 +55,7 @@ class MembershipFile:
         """Open. Raises StorageError when the directory cannot be made."""
         self._store = store
         if directory is None:
-            path = os.path.join(store.path, "membership")
+            path = os.path.join(store.path, _FOLDER)
             try:
                 os.makedirs(path, mode=0o700, exist_ok=True)
                 sync_directory(store.path)
@@ -153,11 +159,7 @@ class MembershipFile:
             raise StorageError(message) from error
         if data is None:
             return None
-        try:
-            record = msgspec.json.decode(data, type=kind)
-        except msgspec.MsgspecError as error:
-            message = f'"{path}" is damaged: {error}'
-            raise StoreMismatch(message) from error
+        record = _decode(path, data, kind)
         self._files.heal(name, data)
         return record
 
@@ -171,3 +173,22 @@ class MembershipFile:
         except OSError as error:
             message = f'cannot write "{os.path.join(self._directory.path, name)}": {error}'
             raise StorageError(message) from error
+
+
+def read_members(store_path: str) -> tuple[Identity | None, Topology | None]:
+    """Return a store's identity and topology, and write nothing. Raises OSError, StoreMismatch."""
+
+    def read(name: str, kind: type[_Record]) -> _Record | None:
+        path = os.path.join(store_path, _FOLDER, name)
+        data = read_small_file(path)
+        return None if data is None else _decode(path, data, kind)
+
+    return read(_IDENTITY, Identity), read(_TOPOLOGY, Topology)
+
+
+def _decode(path: str, data: bytes, kind: type[_Record]) -> _Record:
+    try:
+        return msgspec.json.decode(data, type=kind)
+    except msgspec.MsgspecError as error:
+        message = f'"{path}" is damaged: {error}'
+        raise StoreMismatch(message) from error

@@ -215,6 +215,15 @@ def read_manifest(store_path: str) -> Manifest | None:
     return manifest
 
 
+def is_of_earlier_release(store_path: str) -> bool:
+    """Tell whether opening a store would raise its format; False if it cannot be opened."""
+    try:
+        manifest = read_manifest(store_path)
+    except StorageError:
+        return False
+    return manifest is not None and manifest.format_version < STORE_FORMAT_VERSION
+
+
 def lock_store(store_path: str) -> int:
     """Return a descriptor that holds a store's lock. Raises StoreLocked, OSError."""
     path = os.path.join(store_path, "LOCK")

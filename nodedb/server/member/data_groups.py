@@ -1,13 +1,13 @@
 """Wires together what a process needs to lead data groups and to send requests to them.
 
-``nodedb.server.node.coordination`` starts it, once the process has learned from the metadata group
-that the cluster is distributed (``nodedb.txn.liveness``).
+It starts once the process has learned from the metadata group that there is a cluster to serve.
+A new member first has to receive that group's log, and an older cluster has to change over.
 """
 
 from __future__ import annotations
 
 from functools import partial
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
 from nodedb.derived.feed.retention import begin_journal
 from nodedb.kv.fault_points import OperationStep, pass_no_step
@@ -30,34 +30,21 @@ from nodedb.txn.groups.routing import Routing
 from nodedb.txn.sharding.router import Router
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.metadata.state import MetadataState
-    from nodedb.kv.requests import request as r
     from nodedb.runtime.timers import Timers
-    from nodedb.runtime.waiter import Interrupts
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager
 
 TICK_SECONDS: Final = 0.25
 
 
-class WayToGroups(Protocol):
-    """How requests reach the groups' leaders and the oracle. Awaiting one may raise Unanswered."""
-
-    def ask(self, group_id: int, request: r.Request) -> Awaitable[r.Answer]:
-        """Send a request to a group's leader."""
-
-    def allocate(self, count: int = 1) -> Awaitable[int]:
-        """Request the last of so many timestamps."""
-
-
 class DataGroups:
     """This process's access to all data groups.
 
     ``closed(group)`` returns the timestamp up to which the local replica may serve follower reads.
-    An older cluster replaces ``leader_type``, ``mover`` and, until it is distributed, the way.
     """
 
     def __init__(
@@ -71,8 +58,6 @@ class DataGroups:
         closed: Callable[[int], int],
         pass_step: Callable[[OperationStep], None] = pass_no_step,
     ) -> None:
-        self.pass_step = pass_step
-        self.leader_type: Callable[[DataGroup, LeaderHost], GroupLeader] = GroupLeader
         self._member = member
         self._transactions = transactions
         self._metadata = metadata
@@ -87,15 +72,11 @@ class DataGroups:
         self.decided = DecidedChanges(*own)
         self.calls = GroupCalls(*own, local, self.decided)
         self.timestamps = GroupTimestamps(*own, self.calls.requests, stored)
-        self._ask: Callable[[int, r.Request, Interrupts | None], Awaitable[r.Answer]] = (
-            self.calls.ask
-        )
-        self._allocate = self.timestamps.allocate
         self.router = Router(
             transactions,
             Coordinator(
-                self.ask,
-                self.allocate,
+                self.calls.ask,
+                self.timestamps.allocate,
                 self._newest,
                 timers,
                 self._replicator.now,
@@ -112,27 +93,22 @@ class DataGroups:
         self.mover = VshardMover(*own, self.router)
         self._heartbeats = TransactionHeartbeats(transactions, self.router)
 
-    def ask(
-        self, group_id: int, request: r.Request, payer: Interrupts | None = None
-    ) -> Awaitable[r.Answer]:
-        """Send a request to a group's leader. Awaiting the result may raise Unanswered."""
-        return self._ask(group_id, request, payer)
+    def start(self) -> None:
+        """Begin the periodic work, and coordinate at once if the cluster is known."""
+        self._member.tasks.repeat("data groups", TICK_SECONDS, self._tick)
+        if self._metadata.cluster.is_served:
+            self._begin_routing()
 
-    def allocate(self, count: int = 1) -> Awaitable[int]:
-        """Request the last of so many timestamps. Await it at once; it may raise Unanswered."""
-        return self._allocate(count)
-
-    def go_by(self, way: WayToGroups) -> None:
-        """Send requests another way, until ``distribute``."""
-        self._ask = lambda group_id, request, _payer: way.ask(group_id, request)
-        self._allocate = way.allocate
-
-    def distribute(self) -> None:
-        """Have this process ask for an epoch. It must have no leader term and no open commit."""
+    def _begin_routing(self) -> None:
+        """Open the local replicas, answer other processes, and ask for an epoch."""
         member, manager, liveness = self._member, self._transactions, self._member.liveness
         manager.use(DistributedCoordination(manager, self.router, liveness, member.follower_reads))
-        self._ask, self._allocate = self.calls.ask, self.timestamps.allocate
-        self.begin_routing()
+        self._is_routing = True
+        self._replicator.decouple_groups()
+        self.decided.attach(self.router)
+        self.timestamps.attach(self.router)
+        self.replicas.attach()
+        self.calls.attach(self.router)
         WaitCalls(member, self.router).attach()
         KeyChangeCalls(liveness, self._metadata, self.router).attach()
         RoomCalls(liveness, self._metadata, self.router).attach()
@@ -147,35 +123,26 @@ class DataGroups:
         for leader in list(self.leaseholders.values()):
             leader.lock_grants.release_epoch(epoch)
 
-    def begin_routing(self) -> None:
-        """Open the local replicas and answer other processes, unless that has begun."""
-        if not self._is_routing:
-            self._is_routing = True
-            self._replicator.decouple_groups()
-            self.decided.attach(self.router)
-            self.timestamps.attach(self.router)
-            self.replicas.attach()
-            self.calls.attach(self.router)
-
     def _make_leader(self, group: DataGroup) -> GroupLeader:
         group.row_cache = self._transactions.group.row_cache  # One budget for the process.
         host = LeaderHost(
             self._replicator,
             self._timers,
             self._newest,
-            self.allocate,
-            self.ask,
+            self.timestamps.allocate,
+            self.calls.ask,
             self._transactions.spill,
         )
-        leader = self.leader_type(group, host)
+        leader = GroupLeader(group, host)
         leader.lock_grants.on_wait = self._transactions.lock_waits.note_wait
         leader.state.read_jobs = self._read_jobs
         leader.state.has_ended = self._member.liveness.has_ended
         leader.state.begin_journal = partial(begin_journal, self._replicator, self._metadata, group)
         return leader
 
-    def tick(self) -> None:
-        """Do the periodic work for the groups. Called every ``TICK_SECONDS``."""
+    def _tick(self) -> None:
+        if not self._is_routing and self._metadata.cluster.is_served:
+            self._begin_routing()
         if self._is_routing:
             self.replicas.tick()
             for leaseholder in self.leaseholders.values():

@@ -49,6 +49,7 @@ from nodedb.server.member.leadership.leadership_transfer import STEP_SECONDS, Le
 from nodedb.server.member.leadership.serving import Serving, make_liveness
 from nodedb.server.member.leadership.stalled_disk import StallWatch
 from nodedb.server.member.membership.admitting import JOIN_SECONDS_MAX, POLL_SECONDS, Admission
+from nodedb.server.member.membership.change_over import ClusterChangeOver, objection_to
 from nodedb.server.member.membership.meetings import Meetings
 from nodedb.server.member.membership.rejoining import Rejoining
 from nodedb.server.member.monitoring.view import LiveClusterView
@@ -63,7 +64,7 @@ from nodedb.txn.liveness.calls import error_of
 from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
     from cluster.membership.core import Started
     from cluster.metadata.command import Command
@@ -169,7 +170,6 @@ class ClusterMember:
             self.address_of,
             entrance.incarnation,
         )
-        self.propose_as_leader: Callable[[Command], Awaitable[int]] = self.leadership.propose
         self.serving = Serving(self.leadership, self.liveness, transactions)
         self.follower_reads = FollowerReads(
             replicator,
@@ -276,6 +276,16 @@ class ClusterMember:
             transport=self.transport,
             is_member=self.directory.is_member,
         )
+        self.change_over = ClusterChangeOver(
+            metadata=metadata,
+            core=replicator.replicas[METADATA_GROUP].core,
+            peers=self.transport.peers,
+            propose=self.propose_metadata,
+            refuse=refuse,
+        )
+        self.transport.admit = lambda peer: objection_to(peer, metadata.cluster)
+        self._admitted_at = metadata.cluster.cluster_version
+        self.transport.admit_anew()
         monitor = HealthMonitor(
             HealthSettings(),
             node_id=self.node_id,
@@ -329,6 +339,9 @@ class ClusterMember:
         """Apply the metadata group's topology, key pins and Raft settings to the running node."""
         cluster = self._metadata.cluster
         self._window.follow(cluster)
+        if cluster.cluster_version != self._admitted_at:
+            self._admitted_at = cluster.cluster_version
+            self.transport.admit_anew()
         if cluster.topology_version <= self._topology_written:
             return
         self._topology_written = cluster.topology_version
@@ -388,6 +401,7 @@ class ClusterMember:
         )
         self.reachability.start()
         self.tasks.repeat("ticks", self._replicator.config.tick_ms / 1000, self._replicator.tick)
+        self.tasks.start("change-over", self.change_over.run())
         self.tasks.start("health", self.health.run())
         self.tasks.repeat("placement", PERIOD_SECONDS, self.placing.step)
         self.tasks.repeat("saved voters", VOTERS_SECONDS, self._follow_voters)
@@ -409,15 +423,14 @@ class ClusterMember:
         it can by itself. A new node that hears nothing raises CannotConnectNow (57P03).
         """
         await self.rejoining.finish()
+        await self.change_over.wait()
         deadline = self._replicator.now() + CATALOG_SECONDS_MAX
         restart_deadline = self._replicator.now() + JOIN_SECONDS_MAX
         meta = self._replicator.replicas[METADATA_GROUP].core
         while True:
             has_catalog = self._metadata.catalog.schema_version > 0
             cluster = self._metadata.cluster
-            is_known = self.node_id in cluster.nodes and self._transactions.coordination.matches(
-                cluster
-            )
+            is_known = self.node_id in cluster.nodes and self._is_coordinating()
             has_leader = self.serving.may_serve or self.serving.leader_address is not None
             if has_catalog and is_known and has_leader and meta.leader_id:
                 if self._votes_as_it_should() or self._replicator.now() > restart_deadline:
@@ -433,6 +446,9 @@ class ClusterMember:
                     f"{CATALOG_SECONDS_MAX:.0f} s"
                 )
             await asyncio.sleep(POLL_SECONDS)
+
+    def _is_coordinating(self) -> bool:
+        return self._transactions.coordination.is_distributed
 
     def _votes_as_it_should(self) -> bool:
         """Tell whether this node has the votes that its settings lead an operator to expect.
@@ -617,7 +633,7 @@ class ClusterMember:
         return msgspec.msgpack.decode(answer, type=_Proposed).index
 
     async def _propose_here(self, command: Command) -> int:
-        return await self.propose_as_leader(command)
+        return await self.leadership.propose(command)
 
     async def _on_propose(self, peer: Peer, payload: bytes) -> bytes:
         """Log another member's command. Index 0 in the answer means that this node is no leader."""

@@ -75,6 +75,7 @@ def join_sessions(
     for hooks in (leadership.on_begin, leadership.on_end, liveness.on_begin, liveness.on_end):
         hooks.append(partial(_follow_lead, scheduler, member))
     member.tasks.repeat("rebalancer", STEP_SECONDS, Rebalancer(sessions).step)
+    _share_notifications(sessions, member)
 
 
 def _share_sequences(sessions: SessionManager, member: ClusterMember, groups: DataGroups) -> None:
@@ -98,7 +99,7 @@ def _share_sequences(sessions: SessionManager, member: ClusterMember, groups: Da
     member.tasks.repeat("sequences", SEQUENCE_SWEEP_SECONDS, homes.sweep)
 
 
-def share_notifications(sessions: SessionManager, member: ClusterMember) -> NotifyLog:
+def _share_notifications(sessions: SessionManager, member: ClusterMember) -> None:
     """Have the sessions' notifications travel in the metadata log."""
     hub, liveness, leadership = sessions.notifications, member.liveness, member.leadership
     on_lost = partial(_end_listeners, sessions)
@@ -112,7 +113,6 @@ def share_notifications(sessions: SessionManager, member: ClusterMember) -> Noti
     )
     log.attach()
     member.tasks.repeat("notifications", TICK_SECONDS, log.tick)
-    return log
 
 
 def _follow_lead(scheduler: Scheduler, member: ClusterMember) -> None:

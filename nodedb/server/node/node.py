@@ -515,7 +515,6 @@ class NodeServer:
         from nodedb.server.member.monitoring.activity import TRY_PERIOD_SECONDS, Activity
         from nodedb.server.member.session_wiring import join_sessions
         from nodedb.server.member.transactions.home_forwarding import forward_to_homes
-        from nodedb.server.node.coordination import CoordinationChoice
 
         self._phases.enter("warm_peers")
         assert self._entrance is not None
@@ -574,9 +573,7 @@ class NodeServer:
         )
         join_sessions(sessions, self._scheduler, member, groups)
         self.data.horizon.follow(member.liveness)
-        choice = CoordinationChoice(member, groups, self.transactions, self.metadata)
-        choice.serve(sessions, self._sql_settings())
-        choice.start()
+        groups.start()
         if self._faults is not None:
             self._faults.transfer = member.placing.transfer
             member.placing.pass_step = self._faults.pass_step
@@ -596,6 +593,7 @@ class NodeServer:
         self._home_sessions = forward_to_homes(sessions, member, self._sql_settings())
         self._note_standing()
         self.metadata.on_cluster_change.append(lambda _: self._note_standing())
+        self._services.waits_for = member.change_over.waits_for
         await member.start()
         self._phases.enter("health_loop_start")
         await member.catalog_is_there()

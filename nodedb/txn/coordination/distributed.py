@@ -37,7 +37,6 @@ from sql.errors import StatementCompletionUnknown
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Hashable, Sequence
 
-    from cluster.metadata.data import ClusterData
     from nodedb.kv.requests.journal_requests import JournalRequest
     from nodedb.txn.global_locks.ddl_requests import CatalogQuestion
     from nodedb.txn.liveness.process import Liveness
@@ -64,11 +63,6 @@ class DistributedCoordination(RoutedCoordination):
         super().__init__(manager, router)
         self._liveness = liveness
         self._closed = closed
-
-    def matches(self, cluster: ClusterData) -> bool:
-        """Return True, because a cluster never leaves this kind."""
-        del cluster
-        return True
 
     # Snapshots
 

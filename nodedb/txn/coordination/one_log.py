@@ -23,7 +23,6 @@ from nodedb.txn.snapshots.mvcc_gc import HURRIED_TTL_SECONDS
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from cluster.metadata.data import ClusterData
     from nodedb.runtime.waiter import Interrupts, Waiter
     from nodedb.txn.encoding.table_codec import TableCodec, Values
     from nodedb.txn.transaction import Transaction
@@ -164,11 +163,6 @@ class StandaloneCoordination(OneLogCoordination):
     def catalog_fence(self) -> int:
         """Always 0, because there is no other leader."""
         return 0
-
-    def matches(self, cluster: ClusterData) -> bool:
-        """Return False, because no cluster has this kind."""
-        del cluster
-        return False
 
     async def await_definitions(self, interrupts: Interrupts) -> None:
         """Wait for the metadata entries, which are applied after the rows of their batch."""

@@ -16,7 +16,6 @@ from nodedb.txn.groups.confinement import UNCONFINED, Confinement
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Hashable, Iterable, Sequence
 
-    from cluster.metadata.data import ClusterData
     from nodedb.kv.locks.table import LockTable
     from nodedb.runtime.waiter import Interrupts, Waiter
     from nodedb.txn.encoding.table_codec import TableCodec, Values
@@ -45,10 +44,6 @@ class Coordination(CoordinationFacts):
     def __init__(self, manager: RunningTransactions) -> None:
         self._manager = manager
         self._group = manager.group
-
-    @abstractmethod
-    def matches(self, cluster: ClusterData) -> bool:
-        """Tell whether this kind still fits the cluster. If not, a switch is due."""
 
     # Snapshots
 

@@ -11,7 +11,7 @@ A new leader takes over in this order:
 2. It logs a *fence* with its term in the metadata group. No catalog change of an earlier leader
    takes effect after that.
 3. It starts a new oracle above the replicated timestamp window (rule 40).
-4. It finishes what the coordinator of an older cluster has left undecided (``before_begin``).
+4. It finishes what the coordinator of an older cluster has left undecided (``leftovers``).
 5. It reads the sequences anew.
 
 Only then does the *leader term* begin. It ends with the Raft term, or when the node stops leading
@@ -30,11 +30,12 @@ from cluster.metadata.command import CatalogFence, Command, encode_command
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.metadata.outcome import CommandRefused
 from nodedb.runtime.waiter import Interrupts, Runner, Waiter
+from nodedb.server.member.leadership.leftovers import finish_leftovers
 from nodedb.txn.leadership import GROUP_WITH_THE_ROWS
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
     from cluster.metadata.state import ClusterState
     from cluster.raft.core import RaftCore
@@ -55,9 +56,6 @@ class DataLeadership:
     ``on_begin`` is called when a leader term begins, before any statement is served in it, and
     ``on_end`` when it ends.
     """
-
-    before_begin: Callable[[int], Awaitable[None]]
-    """Awaited with the new term, before this node serves in it. Set it before the member starts."""
 
     def __init__(
         self,
@@ -237,8 +235,8 @@ class DataLeadership:
         return (
             self._data.is_leader
             and self._meta.is_leader
-            # A node must not lead before it coordinates as the cluster does.
-            and self._transactions.coordination.matches(self._metadata.cluster)
+            # A node must not lead before it knows the cluster, and that has changed over.
+            and self._transactions.coordination.is_distributed
         )
 
     def followed_leader(self) -> int:
@@ -319,7 +317,7 @@ class DataLeadership:
         window = max(metadata.timestamp_window, manager.group.last_timestamp, pack_timestamp(1))
         manager.begin_leader_term(term, TimestampOracle(window))
         await manager.timestamps.ready(Interrupts())
-        await self.before_begin(term)
+        await finish_leftovers(manager, metadata)
         if not self._leads_in(term):
             return
         self.leader_term = term

@@ -76,7 +76,8 @@ class Entrance:
         if alone is not None:
             self.file.forget()  # Discard what an interrupted attempt has left.
         self.incarnation = self.file.raise_incarnation(incarnation_min)
-        self.secret = _read_secret(config)
+        settings = transport_settings(config)
+        self.secret = settings.secret
         # An existing cluster answers this node only if the node claims to belong to none.
         saved = None if alone is not None else self.file.load().identity
         self.identity = LocalIdentity(
@@ -87,12 +88,7 @@ class Entrance:
         )
         self.transport = TcpTransport(
             self.identity,
-            TransportSettings(
-                tls=_tls_files(config),
-                secret=self.secret,
-                is_insecure=config.insecure or config.is_enclosed,
-                handshakes_max=handshakes_max,
-            ),
+            dataclasses.replace(settings, handshakes_max=handshakes_max),
             faults=faults,
             now=now,
         )
@@ -205,6 +201,15 @@ class Entrance:
             started.kind,
         )
         return started
+
+
+def transport_settings(config: NodeConfig) -> TransportSettings:
+    """Return how a node proves itself to its peers. Raises ValueError or CredentialsError."""
+    return TransportSettings(
+        tls=_tls_files(config),
+        secret=_read_secret(config),
+        is_insecure=config.insecure or config.is_enclosed,
+    )
 
 
 def _read_secret(config: NodeConfig) -> bytes:

@@ -1,1 +1,0 @@
-"""Forwarding to the one coordinator: ``forwarder`` at the gateway, ``sessions`` at the far end."""

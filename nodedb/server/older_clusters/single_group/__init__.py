@@ -1,1 +1,0 @@
-"""Single-group coordination: one data group below cluster version 16, whose leader coordinates."""
