@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from cluster import features
 from cluster.membership.address import MalformedAddress, parse_advertised
 from cluster.membership.advice import HAS_ANOTHER_STORE, KEEP_THE_STORE
 from cluster.membership.message import (
@@ -218,10 +217,6 @@ def _lacks_machine(request: JoinRequest, data: ClusterData) -> Refuse | None:
     """Refuse a further process that placement would not count to its machine."""
     if not request.machine_id:
         return None
-    if not features.MULTIPROCESS.is_active(data.cluster_version):
-        return Refuse(
-            f"several processes on a machine need cluster version {features.MULTIPROCESS.version}"
-        )
     first = data.nodes.get(request.machine_id)
     if first is None or first.state not in ("learner", "active"):
         return Refuse(f"node {request.machine_id} has left, or is leaving", is_final=False)

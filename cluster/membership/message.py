@@ -61,9 +61,8 @@ class JoinRequest(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3)
 
     ``cluster_id`` is not empty when the store was bound to a cluster already and the join was cut
     short. ``token`` is a one-time token in hex, "" without one. ``clock_ms``: the node's wall
-    clock, 0 from releases that do not tell it. ``machine_id``: of the first process of its
-    machine, 0 if it is that itself. ``may_replace``: it may take the place of a lost member at its
-    address. Earlier releases pass over that field, and refuse the node.
+    clock, 0 if it does not tell it. ``machine_id``: of the first process of its machine, 0 if it is
+    that itself. ``may_replace``: it may take the place of a lost member at its address.
     """
 
     node_id: int

@@ -366,7 +366,7 @@ TicketStep = OpenTicket | TicketNotifications | CloseTicket
 
 
 class Announce(_Strict, frozen=True, tag=39):
-    """Steps of an epoch's transactions with notifications, from cluster version 12 on.
+    """Steps of an epoch's transactions with notifications.
 
     ``serial`` increases within the epoch, and so exposes an entry that was logged twice.
     ``backlog`` is the bytes that wait for the process's listeners, and the slowest of them.
@@ -392,10 +392,10 @@ class ReplicationSlot(_Strict, frozen=True):
     database_id: int
     plugin: str
     is_temporary: bool | None = False
-    """From cluster version 14 on, None for a lasting slot that has no ``failover`` option."""
+    """None for a lasting slot that has no ``failover`` option."""
     confirmed: int = 0
     is_lost: bool | Literal["idle"] = False
-    """True if it has kept too much; from cluster version 13 on, "idle" if nobody has used it."""
+    """True if it has kept too much; "idle" if nobody has used it."""
     node_id: int = 0
     process_id: int = 0
     version: int = 0

@@ -9,7 +9,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.topology import processes_of
 
@@ -19,11 +18,7 @@ if TYPE_CHECKING:
 
 def has_work_to_finish(cluster: ClusterData, node_id: int) -> bool:
     """Tell whether a process is being decommissioned, and will end its epoch after a drain."""
-    return (
-        _is_leaving(cluster, node_id)
-        and features.DRAINED_DECOMMISSION.is_active(cluster.cluster_version)
-        and node_id in cluster.epochs
-    )
+    return _is_leaving(cluster, node_id) and node_id in cluster.epochs
 
 
 def is_emptied(cluster: ClusterData, node_id: int) -> bool:

@@ -136,7 +136,7 @@ class AppendResponse(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
 
     Otherwise ``index`` repeats the ``prev_index`` that did not match, and the log could match at
     most up to ``hint_index``, whose term is ``hint_term``. ``promise_ms``: for so long from when it
-    heard the round the sender helps nobody else; 0 from releases in which all promise alike.
+    heard the round the sender helps nobody else; 0: as long as the leader would.
     """
 
     group_id: Count
@@ -195,7 +195,7 @@ class TimeoutNow(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
 class SnapshotRequest(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
     """The sender has withdrawn, and wants a raft snapshot at ``index`` or later.
 
-    It repeats this with each heartbeat. Nodes know the message from cluster version 12 on.
+    It repeats this with each heartbeat.
     """
 
     group_id: Count

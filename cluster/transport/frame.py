@@ -17,7 +17,7 @@ the connection.
 | CALL | method | call | ms until its deadline | the request |
 | ANSWER | 0 | call | 0 | the answer |
 | FAILURE | 0 | call | 0 | MessagePack ``[code, message]`` |
-| DUPLEX | 0 | 0 | 0 | bytes, from either side; since wire version 9 |
+| DUPLEX | 0 | 0 | 0 | bytes, from either side |
 | STREAM_OPEN | method | stream | 0 | the request |
 | STREAM_PART | 1 on the last part of a chunk | stream | 0 | bytes |
 | STREAM_CREDIT | 0 | stream | bytes given back | none |

@@ -1,4 +1,4 @@
-"""The log entries in which a leader sends its row locks to the next one. From cluster version 18.
+"""The log entries in which a leader sends its row locks to the next one.
 
 ``nodedb.kv.leader.lock_hand_over`` writes them, and ``nodedb.kv.locks.handed`` applies them.
 """

@@ -17,7 +17,6 @@ from itertools import chain
 from typing import TYPE_CHECKING, Any, Final
 from weakref import WeakKeyDictionary
 
-from cluster import features
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import (
     ForgetDecisions,
@@ -57,12 +56,11 @@ from nodedb.txn.snapshots.mvcc_gc import REMOVED_BYTES
 from nodedb.txn.snapshots.timestamps import LocalTimestamps, leader_has_changed
 from nodedb.txn.statistics.written_rows import WrittenRows
 from nodedb.txn.transaction import Transaction, UndoMark
-from sql.errors import FeatureNotSupported, SqlError, StatementCompletionUnknown
+from sql.errors import SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, Iterable, Iterator, MutableMapping
 
-    from cluster.features import Feature
     from cluster.metadata.oracle import TimestampOracle
     from nodedb.kv.group import DataGroup
     from nodedb.kv.replication.replicator import Replicator
@@ -122,7 +120,6 @@ class TransactionManager:
         "exported",
         "finishing",
         "group",
-        "has_member_without",
         "has_row",
         "ids",
         "key_directories",
@@ -130,8 +127,6 @@ class TransactionManager:
         "let_go",
         "lock_waits",
         "locks",
-        "may_stage",
-        "may_write_chunks",
         "memory",
         "moves",
         "needed_snapshots",
@@ -210,14 +205,8 @@ class TransactionManager:
         self._snapshot_age_seconds_max = snapshot_age_seconds_max
         self.needed_snapshots = young_snapshot
         """Returns a transaction's snapshots that were taken since a monotonic time."""
-        self.may_stage: Callable[[], bool] = lambda: True
-        """Tells whether every node knows that a leader's timestamps may have gaps."""
         self.cluster_version: Callable[[], int] = lambda: 0
         """It returns 0 on a standalone node."""
-        self.has_member_without: Callable[[Feature], bool] = lambda _feature: False
-        """Tells whether a member last ran a release that does not know a feature."""
-        self.may_write_chunks: Callable[[], bool] = lambda: True
-        """Tells whether every node that may read these rows understands long values."""
         self.exported = ExportedSnapshots()
         self.moves = Moves()
         self.written = WrittenRows()
@@ -236,7 +225,7 @@ class TransactionManager:
         """Why the metadata group refused the entry at an index, "" if it did not."""
         self.use(StandaloneCoordination(self))  # A member has no epoch until this is replaced.
         self.numbers = TransactionNumbers(clock)
-        self.ids = TransactionIds(self, self.numbers)
+        self.ids = TransactionIds(self)
         unstage_left_over(self)
         if outcome_of is None:
             drop_left_over(self)
@@ -349,11 +338,6 @@ class TransactionManager:
             self.finishing.clear()
             self.timestamps.gaps.forget()
         self.coordination.end_leader_term()
-
-    def may_pack_rows(self) -> bool:
-        """Tell whether every node can read packed rows and compressed values."""
-        version = self.cluster_version()
-        return not features.PACKED_ROWS.is_held_back(version)
 
     def begin(self, process_id: int, interrupts: Interrupts) -> Transaction:
         """Start a transaction; nothing is written until it commits."""
@@ -477,23 +461,10 @@ class TransactionManager:
 
     # Transaction numbers below cluster version 14
 
-    def status_of(self, number: int) -> str | None:
-        """Return what has become of the transaction with a number, if that is known."""
-        next_id = self._next_id if self.coordination.has_one_log else None
-        return self.numbers.status(number, self.epoch, self._active.values(), next_id)
-
     def follow_number(self, number: int) -> None:
         """Give the transactions that begin from now on numbers above another process's."""
         if number > self.numbers.highest and self.epoch:
             self._next_id = self.numbers.follow(number, self.epoch, self._next_id, self._id_step)
-
-    def snapshot_numbers(self, own: Transaction, timestamp: int) -> tuple[int, int, list[int]]:
-        """Return xmin, xmax, and the numbers between them that are invisible at a timestamp."""
-        if not self.coordination.has_one_log:
-            raise FeatureNotSupported(
-                "snapshots of transaction IDs are not supported with several data groups"
-            )
-        return self.numbers.snapshot(own, timestamp, self._active.values(), self._next_id)
 
     # Statements
 
@@ -713,15 +684,13 @@ class TransactionManager:
         if transaction.is_active:
             self.rollback_count += 1
         transaction.is_active = False
-        if transaction.number:
-            self.ids.end(transaction, is_aborted=True)
         self.locks.forget(transaction)
         self._end(transaction)
 
     def _end(self, transaction: Transaction) -> None:
         self._active.pop(transaction.id, None)
         if transaction.number:
-            self.ids.end(transaction, is_aborted=False)
+            self.ids.end(transaction)
         if transaction.reads is not None:
             self._forget_reads(transaction)
         if (participants := transaction.participants) is not None:

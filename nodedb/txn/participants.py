@@ -29,7 +29,6 @@ from typing import TYPE_CHECKING, Any, Final, cast
 
 import msgspec
 
-from cluster import features
 from nodedb.kv.keys import vshard_of, widen_spans
 from nodedb.kv.locks.held import BULK_KEYS, LongHeld, RowsAfter
 from nodedb.kv.recent_writes import Range, ReadSet
@@ -157,8 +156,6 @@ class Participants:
     """The timestamp at which constraints are checked (rule 81)."""
     is_long = False
     """It has written, or locked, too much for one step of a leader."""
-    applies_by_chunks = False
-    """If it is long, each of its chunks gets a log entry of its own after the commit (rule 116)."""
     commit_seconds = COMMIT_SECONDS
     trace: TraceSpan | None = None
     """The span that its requests belong to, if the statement is traced."""
@@ -370,37 +367,6 @@ class Participants:
             self._read_set(group_id).add_range(request.start, request.end)
         return answer
 
-    async def aggregate_at(
-        self,
-        asked: Sequence[tuple[int, bytes]],
-        end: bytes,
-        timestamp: int,
-        pushdown: PushdownMessage,
-        interrupts: Interrupts,
-    ) -> list[r.Groups] | None:
-        """Have groups aggregate their rows up to ``end``, each from its own start on.
-
-        Returns None if a group cannot do that, and then the caller has to read the rows.
-        """
-        requests = [
-            (g, r.Aggregate(start, end, timestamp, pushdown.form, pushdown.values))
-            for g, start in asked
-        ]
-        work = self.ask_each(requests)
-        answers: list[r.Groups] = []
-        for (group_id, start), answer in zip(
-            asked, await interruptible(work, interrupts), strict=True
-        ):
-            if isinstance(answer, r.Refused):
-                if answer.reason == r.NOT_PUSHED_DOWN:
-                    return None
-                raise refusal_error(answer)
-            assert isinstance(answer, r.Groups)
-            answers.append(answer)
-            if self.is_recorded(timestamp):
-                self._read_set(group_id).add_range(start, answer.bound or end)
-        return answers
-
     def reads_in(self, group_id: int) -> ReadSet | None:
         """Return what a serializable transaction has read in a group; None at other levels."""
         return self._read_set(group_id) if self.level is Level.SERIALIZABLE else None
@@ -607,10 +573,9 @@ class Participants:
 
     # The end
 
-    async def take_writes(self, writes: Iterable[tuple[int, Write]], cluster_version: int) -> None:
+    async def take_writes(self, writes: Iterable[tuple[int, Write]]) -> None:
         """Take over the write buffer as (group, write) pairs, a large one in several iterations."""
         self.writes, self.stream = {}, None
-        self.applies_by_chunks = features.STAGED_COMMITS.is_active(cluster_version)
         parts, byte_count = self.writes, 0
         for count, (group_id, write) in enumerate(writes, 1):
             parts.setdefault(group_id, {})[write[1]] = write
@@ -618,22 +583,14 @@ class Participants:
             if count % TAKEN_AT_ONCE == 0:
                 await self.coordinator.pause(0.0)
         most = max(map(len, parts.values()), default=0)
-        self._choose_length(most, byte_count, cluster_version)
+        self.is_long = self.is_surely_long(max(most, len(self.modes)), byte_count)
 
-    def _choose_length(self, most: int, byte_count: int, cluster_version: int) -> None:
-        """Decide whether it is long. ``most`` is the largest number of its writes in one group."""
-        del cluster_version
-        keys = max(most, len(self.modes))
-        self.is_long = keys > self.coordinator.long_keys or byte_count > LONG_BYTES
-
-    def is_surely_long(self, write_count: int, byte_count: int, cluster_version: int) -> bool:
+    def is_surely_long(self, write_count: int, byte_count: int) -> bool:
         """Tell whether so many writes are staged, whichever groups they go to."""
-        del cluster_version
         return write_count > self.coordinator.long_keys or byte_count > LONG_BYTES
 
-    def take_long(self, stream: WriteStream, groups: Iterable[int], cluster_version: int) -> None:
+    def take_long(self, stream: WriteStream, groups: Iterable[int]) -> None:
         """Take over writes that are read from their buffer only while they are staged."""
-        self.applies_by_chunks = features.STAGED_COMMITS.is_active(cluster_version)
         self.stream, self.writes = stream, {group_id: {} for group_id in groups}
         self.is_long = True
 

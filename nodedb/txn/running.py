@@ -15,7 +15,6 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Hashable, MutableMapping
     from contextlib import AbstractContextManager
 
-    from cluster.features import Feature
     from nodedb.kv.disposal import Disposal
     from nodedb.kv.group import DataGroup
     from nodedb.kv.locks.table import LockTable
@@ -54,16 +53,13 @@ class RunningTransactions(Protocol):
     epoch: int
     finishing: set[int]
     group: DataGroup
-    has_member_without: Callable[[Feature], bool]
     key_directories: MutableMapping[object, Any]
     """By index codec, the last used at the end (``nodedb.txn.rows.writes.key_directory``)."""
     leader_term: int
     lock_waits: LockWaits
     locks: LockTable
-    may_stage: Callable[[], bool]
     cluster_version: Callable[[], int]
     storage_since: Callable[[int], int]
-    may_write_chunks: Callable[[], bool]
     memory: NodeMemory
     moves: Moves
     outcome_of: Callable[[int], str]
@@ -74,9 +70,6 @@ class RunningTransactions(Protocol):
     timers: Timers
     timestamps: LocalTimestamps
     written: WrittenRows
-
-    def may_pack_rows(self) -> bool:
-        """Tell whether every node can read packed rows and compressed values."""
 
     @property
     def ids(self) -> RunningIds:

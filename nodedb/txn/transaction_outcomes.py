@@ -9,7 +9,7 @@ fenced, after which none of its transactions can commit.
 from __future__ import annotations
 
 from contextlib import asynccontextmanager, contextmanager
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -24,7 +24,7 @@ from sql.functions.columns.system_columns import FIRST_XID
 from sql.types.scalars.snapshots import SnapshotParts
 
 if TYPE_CHECKING:
-    from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Iterator
+    from collections.abc import AsyncIterator, Collection, Iterator
 
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.sequences.id_counter import IdCounter
@@ -39,8 +39,6 @@ class TransactionOutcomes:
     def __init__(self, manager: TransactionManager, counter: IdCounter) -> None:
         self._manager = manager
         self._ids = manager.ids
-        self.older_status: Callable[[Any, int], Awaitable[str | None]] | None = None
-        """Answers for a session below cluster version 14, if several processes give numbers."""
         self.counter = counter
         self._is_compacting = False
         self._ids.next_value = counter.next_value
@@ -63,7 +61,7 @@ class TransactionOutcomes:
         with self._transaction(interrupts) as reader:
             records = await self._newest_records(reader)
             if number < (await self._summary(records)).oldest_known:
-                return self._manager.numbers.outcome(number)
+                return None
             if number > self._ids.newest and number > await self.counter.last_value():
                 raise in_the_future(number)
             if await records.has_committed(number):
@@ -78,7 +76,7 @@ class TransactionOutcomes:
 
         ``saved`` is the last id that the backup's cluster had drawn, if the backup has that.
         """
-        if not self._ids.are_shared() or await self.counter.value_past(saved) is None:
+        if await self.counter.value_past(saved) is None:
             return
         async with self._locked(interrupts) as writer:
             await self._compact(writer)  # Without a summary, the counter has to tell the first id.

@@ -21,7 +21,6 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import msgspec
 
-from cluster import features
 from cluster.transport.api import PeerUnavailable, RemoteError, StreamBroken, TransportError
 from cluster.transport.methods import FIND_DETOUR, RELAY
 
@@ -247,9 +246,7 @@ def _is_silent(link: Link, mark: tuple[PeerSession, SessionMark] | None) -> bool
 def _may_relay(link: Link | None) -> bool:
     """Tell whether a link can carry one half of a detour."""
     session = None if link is None or link.via else link.session
-    if session is None or session.peer is None or not session.is_connected:
-        return False
-    return features.DETOURS.is_known_to(session.peer.wire_version)
+    return session is not None and session.peer is not None and session.is_connected
 
 
 async def _copy(source: Stream, target: Stream) -> None:

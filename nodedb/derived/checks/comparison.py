@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from cluster.transport.api import TransportError
 from nodedb.derived.checks.findings import ALERT_NAMES, CheckFinding
 from nodedb.derived.checks.message import CompareStretch, ReplaceReplica, Stretch, StretchReport
@@ -35,10 +34,6 @@ CONFIRM_SECONDS: Final = 0.5
 """The pause before a stretch is read again, in which a drop is heard of and a value is mended."""
 MARGIN_MAX: Final = 256
 _REPORT_SECONDS: Final = READING_SECONDS + 3.0
-_RAISE_VERSION: Final = (
-    f"Replicas are replaced from cluster version {features.REPAIR.version} on. "
-    "Finish the upgrade, and run CHECK CLUSTER again."
-)
 
 
 class _Leaderless(Exception):
@@ -197,7 +192,7 @@ class GroupComparison:
         if has_begun:
             self._note("replacing", node_id, detail)
         else:
-            self._note("not replaced", node_id, detail, _RAISE_VERSION)
+            self._note("not replaced", node_id, detail, "Run CHECK CLUSTER again.")
 
     def _note(self, kind: FindingKind, node_id: int, detail: str, action: str = "") -> None:
         if kind in ALERT_NAMES:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from cluster.metadata.command import ReplicationSlot
 from nodedb.derived.feed.cluster_changes import ClusterChanges, LogPlace, new_line
 from nodedb.derived.feed.definitions import PastDefinitions
@@ -54,9 +53,7 @@ class Slots:
         SlotRetention(source, self._holds, self._bytes_max, self._idle_seconds_max)
 
     def _idle_seconds_max(self) -> int:
-        cluster = self._metadata.cluster
-        is_upgrading = not features.SQL_18.is_usable_in(cluster)
-        return 0 if is_upgrading else self.setting("idle_replication_slot_timeout")
+        return self.setting("idle_replication_slot_timeout")
 
     def _bytes_max(self) -> int:
         return max(self.setting("max_slot_wal_keep_size") << 20, -1)
@@ -127,8 +124,7 @@ class Slots:
         return await self._make(slot, process_id, interrupts, consistent_point)
 
     def _with_failover(self, slot: ReplicationSlot, *, failover: bool) -> ReplicationSlot:
-        cluster = self._metadata.cluster
-        if slot.is_temporary or not features.FAILOVER_SLOTS.is_usable_in(cluster):
+        if slot.is_temporary:
             return slot
         return replace(slot, is_temporary=False if failover else None)
 
@@ -188,7 +184,7 @@ class Slots:
     ) -> ReplicationSlot:
         """Until it has its position a slot is temporary, and keeps all that there is."""
         name, holds = slot.name, self._holds
-        self._check_possible(name)
+        check_slot_name(name)
         await self.catch_up(interrupts)
         if self.find(name) is not None:
             raise _duplicate(name)
@@ -220,16 +216,6 @@ class Slots:
             raise
         await holds.release(hold)
         return made
-
-    def _check_possible(self, name: str) -> None:
-        check_slot_name(name)
-        cluster = self._metadata.cluster
-        if not features.REPLICATION_SLOTS.is_usable_in(cluster):
-            raise ObjectNotInPrerequisiteState(
-                f"a replication slot needs cluster version {features.REPLICATION_SLOTS.version}",
-                hint="When all nodes run this release: "
-                f"ALTER CLUSTER SET version = {features.REPLICATION_SLOTS.version}",
-            )
 
     async def drop(
         self, name: str, process_id: int, interrupts: Interrupts, *, waits: bool = False

@@ -65,7 +65,7 @@ class StorageLoad:
         """Take rows with their long values and entries, and return them as they are stored."""
         codec, rows = self._codec, await with_keys(self._batches, rows)
         keys = codec.keys_of(rows)
-        payloads = codec.payloads_of(await self._with_references(rows), self._batches.manager)
+        payloads = codec.payloads_of(await self._with_references(rows))
         batch = KeyBatch(keys, payloads, codec.vshards_of(keys, rows))
         self._is_ascending &= all(map(lt, (self._last_row, *keys), keys))
         if self._is_ascending:
@@ -84,7 +84,7 @@ class StorageLoad:
 
     async def _with_references(self, rows: Sequence[Row]) -> Sequence[Row]:
         """Commit the long values of rows, and return the rows as they are stored."""
-        if not (has_long_values(self._codec, rows) and self._batches.manager.may_write_chunks()):
+        if not has_long_values(self._codec, rows):
             return rows
         stored: list[Row] = []
 

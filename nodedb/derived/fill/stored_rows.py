@@ -54,7 +54,7 @@ class StoredRowSink:
     async def put(self, rows: Sequence[bytes]) -> None:
         """Take rows in their plain stored form, and make their long values and index entries."""
         long_ones = [row for row in rows if len(row) > LONG_LENGTH]
-        if long_ones and self._store.manager.may_write_chunks():
+        if long_ones:
             for row in long_ones:
                 await self._put_long(row)
                 await self._checkpoint()
@@ -81,7 +81,7 @@ class StoredRowSink:
         keys = codec.keys_of(rows)
         for key, plain, vshard in zip(keys, stored, codec.vshards_of(keys, rows), strict=True):
             is_short = len(plain) <= PLAIN_BYTES_MAX
-            put(key, plain if is_short else codec.pack(plain, self._store.manager), vshard)
+            put(key, plain if is_short else codec.pack(plain), vshard)
         for entries in entries_of(self._access, keys, rows):
             for entry in zip(*entries, strict=True):
                 put(*entry)

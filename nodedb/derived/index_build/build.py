@@ -24,7 +24,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster import features
 from nodedb.derived.fill import progress as phases
 from nodedb.derived.fill.batches import FillBatches
 from nodedb.derived.fill.lockers import wait_for_lockers
@@ -386,9 +385,8 @@ class IndexBuild:
     async def _advance(self) -> None:
         """Reach ``write_only``, on a large table with all entries."""
         (table, index), record = self._locked(), self._stored_record()
-        may_load = not features.ONLINE_FILLS.is_held_back(self._manager.cluster_version())
         batches = FillBatches(self._manager, self, table)
-        if not (record.is_loaded or (may_load and await is_large(batches))):
+        if not (record.is_loaded or await is_large(batches)):
             await self._change_state("write_only")
             return
         number = table.next_index_id

@@ -53,7 +53,7 @@ class BuildRecord(msgspec.Struct, frozen=True, array_like=True, kw_only=True):
     process_id: int = 0
     client: str = ""
     loading_id: int = 0
-    """The index id that a fill is writing, or has left unfinished. From cluster version 17 on."""
+    """The index id that a fill is writing, or has left unfinished."""
     is_loaded: bool = False
     """The index has had a fill's entries, of which some may be stale in ``delete_only``."""
 

@@ -215,7 +215,7 @@ class Commits:
         deadline = self._now() + WAIT_SECONDS_MAX
         while (writer := self._pending.writer_of(keys)) is not None:
             await self._state.wait_for(writer, deadline)
-        if self._state.is_closed:
+        if self._state.is_handing_over:
             raise handing_over()
         holder = self._state.holder(transaction_id, request.lock_lease)
         if holder.is_busy:

@@ -39,7 +39,7 @@ EXPIRE_SECONDS: Final = 0.25
 """How often waiting requests are checked for expiry."""
 FRAME_DELAY_ITERATIONS: Final = 1
 NO_REPLICA: Final = r.Refused(r.NOT_SERVED, detail="this node has no replica of it yet")
-_READS_IN_STEPS: Final = (ScanRanges, AggregateRanges, r.ReadMany, r.Scan, r.Aggregate)
+_READS_IN_STEPS: Final = (ScanRanges, AggregateRanges, r.ReadMany, r.Scan)
 """Their handlers may fetch more pages than those of the first step."""
 _URGENT: Final = (AskSnapshot, AskTail)
 """A whole process may be waiting for their answers."""

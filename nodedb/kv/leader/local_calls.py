@@ -96,7 +96,9 @@ class LocalCalls:
         ``held`` is the lock lease of the locks that it took by request, or 0 if there are none.
         """
         holders, pending = self._state.holders, self._pending
-        if self._state.is_closed or (held and not holders.has_lock_lease(transaction_id, held)):
+        if self._state.is_handing_over or (
+            held and not holders.has_lock_lease(transaction_id, held)
+        ):
             return False
         if reads is not None:
             cold = self._state.group.cold

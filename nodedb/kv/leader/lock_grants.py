@@ -161,11 +161,9 @@ class LockGrants:
         """Return the sender's locks; refuse if it may not take any more."""
         if self._state.has_ended(request.epoch):
             raise Refusal(r.FENCED)
-        known = self._state.holders.get(request.transaction_id)
-        if self._state.is_handing_over and (
-            self._state.is_closed or known is None or not (known.held or known.waiting)
-        ):
+        if self._state.is_handing_over:
             raise handing_over()
+        known = self._state.holders.get(request.transaction_id)
         self._moves.check_vshards(request.vshards, known)
         holder = self._state.holder(request.transaction_id, request.lock_lease)
         if known is not None:

@@ -78,9 +78,7 @@ class LockHandOver:
         progress = core.progress.get(successor) if core.is_leader else None
         if progress is None or state.now() < progress.withdrawn_until:
             return
-        # A hand-over without locks may have begun before the cluster's version was raised.
-        is_busy = core.transferring_to or (state.is_handing_over and not state.is_closed)
-        if successor in core.configuration.voters and not is_busy:
+        if successor in core.configuration.voters and not core.transferring_to:
             self._attempt = HandOverAttempt(state, successor, transfer, may_take)
             run_once(state.timers, "handing locks over", self._attempt.run(write_back, is_writing))
 
@@ -220,7 +218,7 @@ class HandOverAttempt:
                 yield from packed_rows(holders, holder)
 
     def _close(self) -> None:
-        self._state.is_handing_over = self._state.is_closed = True
+        self._state.is_handing_over = True
         self._closed_at = self._state.now()
 
     async def _finish_commits(self, is_writing: Callable[[], bool]) -> None:
@@ -291,7 +289,7 @@ class HandOverAttempt:
 
     def _reopen(self) -> None:
         state, now = self._state, self._state.now()
-        state.is_handing_over = state.is_closed = state.is_sealed = False
+        state.is_handing_over = state.is_sealed = False
         for holder in state.holders:
             holder.is_travelling = False
             if self._closed_at is not None:  # Refused requests have not counted as signs of life.

@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.leader.pushdown import PushdownFailed
-from nodedb.kv.leader.reads import GROUPS_MAX, PUSHDOWN_BATCHES_MAX
+from nodedb.kv.leader.reads import PUSHDOWN_BATCHES_MAX
 from nodedb.kv.leader.state import WAIT_SECONDS_MAX, Handlers, LeaderState, Refusal
 from nodedb.kv.reads.range_reader import (
     ANSWER_BYTES,
@@ -33,6 +33,8 @@ if TYPE_CHECKING:
     from nodedb.runtime.waiter import Interrupts
     from nodedb.storage.cold.fetch import PageFetch
 
+GROUPS_MAX: Final = 4096
+"""An aggregate's answer has at most this many groups, plus those of the last batch."""
 WORK_MAX: Final = PUSHDOWN_BATCHES_MAX * STEP_ROWS
 """A request is answered after so many rows at the latest, and says where to go on."""
 SECONDS_MAX: Final = 1.0

@@ -14,13 +14,11 @@ from nodedb.kv.requests import request as r
 from nodedb.runtime.waiter import Interrupts
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from nodedb.storage.cold.counts import ReadCounts
 
 
 class CostlyAnswer(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=190):
-    """Travels in place of an answer that has waited for the disk, from cluster version 21 on."""
+    """Travels in place of an answer that has waited for the disk."""
 
     answer: r.Answer | None
     disk_bytes: int
@@ -28,11 +26,10 @@ class CostlyAnswer(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1
 
 
 class ReadCosts:
-    """Charges one process's payers. ``may_send`` tells whether all peers know ``CostlyAnswer``."""
+    """Charges one process's payers."""
 
-    def __init__(self, counts: ReadCounts, may_send: Callable[[], bool]) -> None:
+    def __init__(self, counts: ReadCounts) -> None:
         self._counts = counts
-        self._may_send = may_send
 
     @staticmethod
     def new_account() -> Interrupts:
@@ -53,7 +50,6 @@ class ReadCosts:
         self, answer: r.Answer | None, account: Interrupts
     ) -> r.Answer | CostlyAnswer | None:
         """Return what to send to another process for an answer."""
-        if any(costs := account.disk_costs()) and self._may_send():
+        if any(costs := account.disk_costs()):
             return CostlyAnswer(answer, *costs)
-        self.charge(None, *costs)
         return answer

@@ -1,4 +1,4 @@
-"""The reads that a data group's leader serves: keys, ranges, aggregates and whole vshards.
+"""The reads that a data group's leader serves: keys, ranges and whole vshards.
 
 A read at a timestamp first waits for every pending write to its keys that may still commit at or
 below that timestamp (``nodedb.kv.leader.pending``; PROTOCOL rules 0, 7). Otherwise a second read at
@@ -11,7 +11,7 @@ from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, storage_prefix
-from nodedb.kv.leader.pushdown import PushdownCache, PushdownFailed
+from nodedb.kv.leader.pushdown import PushdownCache
 from nodedb.kv.leader.state import (
     WAIT_SECONDS_MAX,
     AtOnce,
@@ -48,12 +48,10 @@ if TYPE_CHECKING:
 
 PUSHDOWN_ROWS: Final = 1024
 PUSHDOWN_BATCHES_MAX: Final = 64
-GROUPS_MAX: Final = 4096
-"""An aggregate's answer has at most this many groups, plus those of the last batch."""
 RESERVING_SECONDS: Final = 0.002
 _SEQUENCES: Final = storage_prefix(SEQUENCE_STORAGE_ID)
 _READING: Final = (
-    r.Get, r.Read, r.Look, r.Scan, r.Aggregate, r.ReadVersions, r.ReadChanges,
+    r.Get, r.Read, r.Look, r.Scan, r.ReadVersions, r.ReadChanges,
     ScanRanges, AggregateRanges, r.ReadMany,
 )  # fmt: skip
 
@@ -77,7 +75,6 @@ class Reads:
             r.ReadXmins: self._read,
             r.Look: self._look,
             r.Scan: self._scan,
-            r.Aggregate: self._aggregate,
             r.ReadVersions: self._versions,
             r.ReadChanges: self._changes,
             ReadJournal: self._journal,
@@ -187,22 +184,6 @@ class Reads:
         bound = await self._pass_over(request, take, scan, reverse=request.reverse)
         return r.Items(filtering.found, bound)
 
-    async def _aggregate(self, request: r.Aggregate) -> r.Groups:
-        await self._settle_range(request)
-        pushdown = self.pushdowns.find(request.pushdown)
-        if pushdown is None:
-            raise Refusal(r.NOT_PUSHED_DOWN)
-        groups = pushdown.grouping(request.values)
-
-        def take(items: list[Item]) -> bool:
-            return groups.add(items) >= GROUPS_MAX
-
-        try:
-            bound = await self._pass_over(request, take, self._group.scan)
-        except PushdownFailed as error:
-            raise Refusal(r.NOT_PUSHED_DOWN) from error
-        return r.Groups(groups.packed(), bound)
-
     async def _versions(self, request: r.ReadVersions) -> r.Items:
         await self._settle_range(request)
         return read_versions(self._group, request)
@@ -236,7 +217,7 @@ class Reads:
         await self._settle(*TABLE_KEYS, timestamp)
 
     async def _settle_range(
-        self, request: r.Scan | r.Aggregate | r.ReadVersions | r.ReadChanges | r.Extract
+        self, request: r.Scan | r.ReadVersions | r.ReadChanges | r.Extract
     ) -> None:
         await self._settle(request.start, request.end, request.timestamp)
 
@@ -262,7 +243,7 @@ class Reads:
 
     async def _pass_over(
         self,
-        request: r.Scan | r.Aggregate | r.Extract,
+        request: r.Scan | r.Extract,
         take: Callable[[list[Any]], bool],
         scan: Callable[[bytes, bytes, int, int], tuple[list[Any], bytes | None]],
         *,

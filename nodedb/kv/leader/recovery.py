@@ -57,7 +57,7 @@ class Recovery:
         """Release silent transactions' locks and resolve overdue ones. The replica must serve."""
         records = self._records
         now = self._now()
-        for transaction_id in () if self._state.is_closed else self._state.holders.silent():
+        for transaction_id in () if self._state.is_handing_over else self._state.holders.silent():
             self._state.free(transaction_id)
         for pending in self._pending:
             if pending.is_prepared and now - pending.since > self._state.overdue_seconds:

@@ -98,9 +98,7 @@ class LeaderState:
         """The locks of this term. Each term gets a new object."""
         self.pending = PendingTable()
         self.is_handing_over = False
-        """Leadership is about to be transferred, so transactions without locks are kept out."""
-        self.is_closed = False
-        """Beyond that, no transaction may lock, stage or be validated (rule 142)."""
+        """The lead is about to move: no transaction may lock, stage or be validated (rule 142)."""
         self.is_sealed = False
         """Beyond that, the locks are in the log, so no request may end any (rule 143)."""
         self.adopt_locks: Callable[[], bool] = lambda: False
@@ -177,8 +175,8 @@ class LeaderState:
         before, self.term, self.began = self.holders, term, 0
         self.newest.observe(self.group.last_timestamp)
         self.begin_holders()
-        if self.is_closed:
-            self.is_handing_over = self.is_closed = self.is_sealed = False
+        if self.is_handing_over:
+            self.is_handing_over = self.is_sealed = False
         is_adopted = self.adopt_locks()
         prepared = [self._restored(intent) for intent in self.records.intents.values()]
         if not is_adopted:

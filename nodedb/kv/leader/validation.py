@@ -23,7 +23,6 @@ from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.log_commands import (
     CutoverFence,
     Intent,
-    LongIntent,
     StagedIntent,
 )
 from nodedb.kv.recent_writes import Range, ReadSet
@@ -76,9 +75,7 @@ class Validator:
             raise Refusal(r.ABORTED, detail="the request is too old")
         keys = [key for _, key, _ in request.writes]
         self._check_lock_lease(request, keys)
-        if self._state.is_handing_over and (
-            self._state.is_closed or (request.renewed and not request.lock_lease)
-        ):
+        if self._state.is_handing_over:
             raise handing_over()
         if request.preconditions is not None:
             for key, payload in request.preconditions:
@@ -95,9 +92,7 @@ class Validator:
             read_locks = ReadSet.of(request.reads, request.ranges)
         if self._pending.holding and self.relying_on(request, keys) is not None:
             raise Refusal(r.CONFLICT)
-        spans = None
-        if isinstance(request, r.Prepare) and (request.spans or type(request) is r.PrepareStaged):
-            spans = ReadSet.of((), request.spans)
+        spans = ReadSet.of((), request.spans) if isinstance(request, r.PrepareStaged) else None
         pending = Pending(transaction_id, self._newest.value, keys, read_locks, self._now(), spans)
         pending.writes = request.writes
         self._pending.add(pending)
@@ -208,19 +203,16 @@ class Validator:
 
     def intent(self, request: r.Prepare, pending: Pending) -> Intent:
         """Return the log record of a prepare, with the locks that its writes do not imply."""
-        kind, spans = LongIntent, request.spans
-        if isinstance(request, r.PrepareStaged):
+        if isinstance(request, r.PrepareStaged) and (spans := request.spans + request.locked):
             # This leader has the locks themselves. The next one has only the spans (rule 120).
-            kind, spans = StagedIntent, tuple(dict.fromkeys(spans + request.locked))
-        if spans:
-            return kind(
+            return StagedIntent(
                 request.transaction_id,
                 pending.bound,
                 request.primary,
                 [],
                 request.reads,
                 request.ranges,
-                spans=spans,
+                spans=tuple(dict.fromkeys(spans)),
             )
         holder = self._state.holders.get(request.transaction_id)
         modes = {} if holder is None else self._state.locks.rows_of(holder)

@@ -217,9 +217,7 @@ class MetadataState:
             callback(self.cluster)
 
     def _follow_slots(self) -> None:
-        cluster = self.cluster
-        is_known = features.CHANGE_RECORDS.is_usable_in(cluster)
-        self.records_changes = is_known and has_decoding_slot(cluster)
+        self.records_changes = has_decoding_slot(self.cluster)
 
     def _apply_catalog(
         self, payload: bytes, index: int, *, rows_at: int = 0, awaited: int = 0

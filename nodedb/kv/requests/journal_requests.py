@@ -1,7 +1,4 @@
-"""The change feed's requests for a data group's journal (``nodedb.kv.changes.journal``).
-
-From cluster version 9 on.
-"""
+"""The change feed's requests for a data group's journal (``nodedb.kv.changes.journal``)."""
 
 from __future__ import annotations
 
@@ -28,7 +25,7 @@ class ReadChunks(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=91)
 
 
 class ReadJournalRows(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=92):
-    """Look up the entries of some rows in the commit of a timestamp. From cluster version 14 on.
+    """Look up the entries of some rows in the commit of a timestamp.
 
     The answer is a ``JournalPage`` by the rows' keys; its ``bound`` is the first that was left out.
     """

@@ -1,4 +1,4 @@
-"""The requests that move vshards between two groups, from cluster version 9 on.
+"""The requests that move vshards between two groups.
 
 Each may be repeated safely. ``copy_id`` is a timestamp that identifies the copy. ``term`` is the
 term in which the old group's leader began to note writes for it
@@ -48,7 +48,7 @@ class WriteCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=73):
 class FenceCut(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=74):
     """Keep other transactions out of vshards until this one ends; the answer is ``CutFenced``.
 
-    ``term`` is 0 for the new group. Only earlier releases set ``evicts``, and it is ignored.
+    ``term`` is 0 for the new group. ``evicts`` is never set, and is ignored.
     """
 
     transaction_id: int
@@ -73,7 +73,7 @@ class PinVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=76)
 class SettleMovedCopy(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=160):
     """To the old group: answer once all commits up to a timestamp are applied, and so noted.
 
-    This and the next three concern only homes, so they are sent from cluster version 11 on.
+    This and the next three concern only homes.
     """
 
     copy_id: int

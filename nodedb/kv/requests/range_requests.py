@@ -1,4 +1,4 @@
-"""The requests that read many ranges of one index at once; since cluster version 11.
+"""The requests that read many ranges of one index at once.
 
 The ranges of a request do not overlap, and come in the order in which they are read. One ``bound``
 therefore says how far an answer covers all of them, as it does for a single range.
@@ -50,11 +50,14 @@ class ScanRanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=130
     first: int = 0
     passed: tuple[bytes, int] | None = None
     """A bound and a timestamp. The sender has deleted all rows before the bound whose versions are
-    no newer, so the leader may leave them out. Older releases ignore this and send them."""
+    no newer, so the leader may leave them out."""
 
 
 class AggregateRanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=131):
-    """As ``Aggregate``, for the rows of several ranges; the answer is ``Groups``."""
+    """The rows of some ranges as of a timestamp, grouped by a pushdown; the answer is ``Groups``.
+
+    Refused with ``NOT_PUSHED_DOWN`` when they must be read instead.
+    """
 
     ranges: tuple[Range, ...]
     timestamp: int
@@ -72,7 +75,7 @@ class RangeItems(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=130
     bound: bytes | None
     row_keys: list[bytes] = []
     dropped: int = 0
-    """How many rows the pushdown has dropped. Earlier releases neither send nor read it."""
+    """How many rows the pushdown has dropped."""
 
 
 def split_ranges(

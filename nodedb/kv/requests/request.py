@@ -53,7 +53,7 @@ class Read(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=1):
 
 
 class ReadXmins(Read, frozen=True, gc=False, array_like=True, tag=81):
-    """The same with each row's ``xmin`` for its payload; since cluster version 9."""
+    """The same with each row's ``xmin`` for its payload."""
 
     with_timestamps: bool = False
     """Whether the serial and the commit timestamp follow. Before 0.7.0 this field is ignored."""
@@ -91,24 +91,11 @@ class Scan(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2):
     first: int = 0
 
 
-class Aggregate(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=16):
-    """The rows of [start, end) as of a timestamp, grouped by a pushdown; the answer is ``Groups``.
-
-    Refused with ``NOT_PUSHED_DOWN`` when they must be read instead.
-    """
-
-    start: bytes
-    end: bytes
-    timestamp: int
-    pushdown: bytes
-    values: bytes
-
-
 ReadPart = Union[Read, ScanRanges, AggregateRanges]
 
 
 class ReadMany(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=132):
-    """Several reads, all as of this timestamp; since cluster version 11. Answer ``ManyAnswers``."""
+    """Several reads, all as of this timestamp; answer ``ManyAnswers``."""
 
     parts: list[ReadPart]
     timestamp: int
@@ -154,7 +141,7 @@ class Extract(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=17):
 class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     """Validate and commit a transaction in its only group, or its last; answer ``Ended``.
 
-    ``timestamp`` is sent by nodes of wire versions up to 6, and never used (rule 72).
+    ``timestamp`` is always 0, and only keeps the later fields in their places (rule 72).
     """
 
     transaction_id: int
@@ -208,7 +195,7 @@ class Prepare(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
 class PrepareStaged(Prepare, frozen=True, gc=False, array_like=True, tag=170):
     """Prepare a long transaction whose chunks are to be applied one by one after its commit.
 
-    ``spans`` contain only its writes, and ``locked`` its locks. From cluster version 11 on.
+    ``spans`` contain only its writes, and ``locked`` its locks.
     """
 
     locked: tuple[Range, ...] = ()
@@ -335,7 +322,6 @@ Request = Union[
     Get,
     Look,
     Scan,
-    Aggregate,
     ScanRanges,
     AggregateRanges,
     ReadMany,
@@ -380,7 +366,6 @@ class Groups(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=8):
     groups: list[Any]
     bound: bytes | None
     rows_read: int = 0
-    """Earlier releases neither send nor read it."""
 
 
 class ChangedKeys(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=40):

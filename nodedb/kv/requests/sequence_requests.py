@@ -24,7 +24,7 @@ class DrawnValues(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=80
 
 
 class DrawAtHome(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=140):
-    """Like ``DrawValues``, to the leader of the sequence's home; since cluster version 11."""
+    """Like ``DrawValues``, to the leader of the sequence's home."""
 
     sequence_id: int
     storage_id: int

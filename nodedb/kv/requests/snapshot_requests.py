@@ -1,4 +1,4 @@
-"""The request by which a replica gets its leader's local snapshot; since cluster version 21.
+"""The request by which a replica gets its leader's local snapshot.
 
 ``nodedb.txn.snapshots.granting`` answers it, and ``granted`` beside that reads by the answer.
 """

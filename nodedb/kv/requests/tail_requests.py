@@ -1,4 +1,4 @@
-"""The request by which a reader follows a group that its owner stores; since cluster version 21.
+"""The request by which a reader follows a group that its owner stores.
 
 Both are processes of one node. ``nodedb.txn.snapshots.owning`` answers it, and ``readers`` beside
 that sends it.

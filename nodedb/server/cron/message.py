@@ -1,8 +1,7 @@
 """What a new leader's scheduler asks the other processes about the runs that they have begun.
 
 The question lists the ended attempts that the leader has dealt with. The answer reports all others,
-or is None while that process may still commit a scheduling round. Releases before cluster version
-20 send no bytes either way, and understand an answer to mean that no run is left.
+or is None while that process may still commit a scheduling round.
 """
 
 from __future__ import annotations

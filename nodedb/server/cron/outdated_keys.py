@@ -82,12 +82,12 @@ class _Outdated(NamedTuple):
     needs_setting_aside: bool
 
 
-def _work_on(catalog: CatalogSnapshot, table: Table, *, has_versions: bool) -> _Outdated | None:
+def _work_on(catalog: CatalogSnapshot, table: Table) -> _Outdated | None:
     """Return what is to be done now. A "nothing" is kept, for all tables are asked after DDL."""
-    basis = has_versions, definitions_for(catalog, table)
+    basis = definitions_for(catalog, table)
     if table.__dict__.get(_CACHE_KEY) == basis:
         return None
-    records = InputRecords(catalog, table, has_versions=has_versions)
+    records = InputRecords(catalog, table, has_versions=True)
     if records.set_aside() is not table:
         return _Outdated(table, needs_setting_aside=True)
     if (
@@ -100,11 +100,11 @@ def _work_on(catalog: CatalogSnapshot, table: Table, *, has_versions: bool) -> _
     return None
 
 
-def _outdated_tables(catalog: CatalogSnapshot, *, has_versions: bool) -> dict[int, list[_Outdated]]:
+def _outdated_tables(catalog: CatalogSnapshot) -> dict[int, list[_Outdated]]:
     """Return them by database. One that takes no connections waits, as that of a restore does."""
     found: dict[int, list[_Outdated]] = {}
     for table in catalog.all(Table):
-        if work := _work_on(catalog, table, has_versions=has_versions):
+        if work := _work_on(catalog, table):
             database = catalog.get(catalog.database_of(table))
             is_open = isinstance(database, Database) and database.allow_connections
             if is_open and not table.temporary_session and table.foreign is None:
@@ -131,10 +131,8 @@ class OutdatedKeys:
     def _round(self) -> None:
         node = self._node
         outdated: dict[int, list[_Outdated]] = {}
-        if has_feature(node, features.KEY_RENEWAL) and not node.is_draining:
-            has_versions = has_feature(node, features.KEY_INPUTS)
-            find = partial(_outdated_tables, has_versions=has_versions)
-            outdated = derived(node.metadata.catalog, ("outdated tables", has_versions), find)
+        if not node.is_draining:
+            outdated = derived(node.metadata.catalog, "outdated tables", _outdated_tables)
         if not outdated and not self._databases:
             return
         is_leading = self._is_leading() and has_feature(

@@ -22,7 +22,6 @@ from collections import Counter
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster.transport.api import RemoteError
 from cluster.transport.methods import SCHEDULER_REST
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged, StorageError
@@ -130,14 +129,7 @@ class Scheduler:
         is_unknown = not node.liveness.has_ended(self._unknown_in)
         if is_unknown and self._unknown_in == node.liveness.epoch and not self.is_leading:
             node.liveness.give_up()
-        is_busy = self.is_leading or self._task.is_in_round or is_unknown
-        if not payload:  # A leader of an earlier release starts nothing while a run is left here.
-            if not self.is_leading:
-                self.abort_runs()
-            if is_busy or self.running_count:
-                raise RemoteError("", "its schedules are not at rest")
-            return b""
-        if is_busy:
+        if self.is_leading or self._task.is_in_round or is_unknown:
             return message.encode(None)
         self._forget(message.questions.decode(payload))
         return message.encode([run.report() for run in self.runs.values()])

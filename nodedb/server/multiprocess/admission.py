@@ -10,7 +10,6 @@ import contextlib
 import logging
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.metadata.command import NodeLeave, StartDecommission
 from cluster.metadata.topology import check_decommission
 from cluster.transport.api import TransportError
@@ -72,13 +71,6 @@ class ProcessAdmitter:
 
     async def _invite(self, store_id: str) -> None:
         cluster, token = self._metadata.cluster, ""
-        if not features.MULTIPROCESS.is_active(cluster.cluster_version):
-            self._say(
-                "further processes start when the cluster has version "
-                f"{features.MULTIPROCESS.version}"
-            )
-            self._tell(JoinsPostponed())
-            return
         if self._issue_token is not None and cluster.setting("require_join_token") == "on":
             token = (await self._issue_token(0, TOKEN_SECONDS)).token
         self._tell(Invitation(store_id, self._member.node_id, token))

@@ -168,7 +168,7 @@ class OptimisticWrite:
         if payload is None and not codec.table.has_unordered_indexes:
             row = point.make_row(None, context)
             transaction.preconditions = keys
-            write.key = keys.insert(transaction.buffer.put, codec, write.makers, row, manager)
+            write.key = keys.insert(transaction.buffer.put, codec, write.makers, row)
         else:
             store = StatementStore(manager, transaction, 0, transaction.buffer.command)
             store.locker.use_preconditions(keys)
@@ -215,6 +215,6 @@ class OptimisticWrite:
                 modification.changes,
                 keys,
             )
-            encoded = codec.payload_of(operands, write.manager)
+            encoded = codec.payload_of(operands)
             transaction.buffer.put(key, encoded, codec.vshard(key, write.key))
         return operands

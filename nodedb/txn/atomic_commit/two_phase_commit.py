@@ -74,7 +74,6 @@ class PreparingTransaction(StagingTransaction, Protocol):
     snapshot: int
     timestamp_count: int
     is_long: bool
-    applies_by_chunks: bool
     coordinator: Coordinator
     writes: dict[int, dict[bytes, Write]]
     stream: WriteStream | None
@@ -222,9 +221,7 @@ class TwoPhaseCommit:
         written, locked = (
             tuple((first, last + b"\0") for first, last in each.values()) for each in spans
         )
-        if self._participants.applies_by_chunks:
-            return replace(r.PrepareStaged(*astuple(request)), spans=written, locked=locked)
-        return replace(request, spans=tuple(dict.fromkeys(written + locked)))
+        return replace(r.PrepareStaged(*astuple(request)), spans=written, locked=locked)
 
     async def _prepare_in(self, group_id: int, request: r.Prepare) -> tuple[r.Answer, bool]:
         """Prepare in one group. A change of leader does no harm if there are no locks there."""
@@ -270,8 +267,7 @@ class TwoPhaseCommit:
         participants = self._participants
         ask = self._coordinator.until_served
         # The decision has applied the primary's rows, unless each chunk takes an entry.
-        is_applying = participants.is_long and participants.applies_by_chunks
-        others = [group_id for group_id in groups if group_id != primary or is_applying]
+        others = [group_id for group_id in groups if group_id != primary or participants.is_long]
         answers = await gather(
             [
                 ask(group_id, r.Finish(participants.id, outcome), participants.commit_seconds)

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.kv.requests.request import Modifications
     from nodedb.runtime.tracing import TraceSpan
-    from nodedb.txn.encoding.table_codec import RowWriter, TableCodec, Values
+    from nodedb.txn.encoding.table_codec import TableCodec, Values
     from sql.types.base import Row
 
 
@@ -64,7 +64,6 @@ class Preconditions:
         codec: TableCodec,
         makers: dict[int, Any],
         row: Row,
-        writer: RowWriter,
     ) -> Values:
         """``put`` a new row of a table whose indexes are all ordered; returns its clustering key.
 
@@ -81,5 +80,5 @@ class Preconditions:
                     self.payloads[entry_key], place = None, index.vshard_of(entry_key)
                 put(entry_key, codec.encode_clustering(clustering), place)
         self.payloads[key] = None
-        put(key, codec.payload_of(row, writer), vshard)
+        put(key, codec.payload_of(row), vshard)
         return clustering

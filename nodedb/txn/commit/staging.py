@@ -31,7 +31,7 @@ def is_to_be_staged(running: RunningTransactions, buffer: WriteBuffer) -> bool:
     It is not while there is a journal, whose readers take timestamps for the times of commits.
     """
     is_large = sum(buffer.encoded_writes.counts) >= STAGED_WRITES_MIN
-    return is_large and not running.group.journal.is_on and running.may_stage()
+    return is_large and not running.group.journal.is_on
 
 
 async def stage(running: RunningTransactions, transaction: Transaction, name: int) -> None:

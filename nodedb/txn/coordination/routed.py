@@ -5,7 +5,6 @@ from __future__ import annotations
 from abc import abstractmethod
 from typing import TYPE_CHECKING
 
-from cluster import features
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.requests import request as r
 from nodedb.txn.buffer.large_buffer import PAYLOAD
@@ -128,10 +127,6 @@ class RoutedCoordination(Coordination):
     def mirrors(self) -> Mirrors:
         """Return this process's mirrors of replicated tables."""
         return self.router.mirrors
-
-    def may_delete_lost_rows(self) -> bool:
-        """Tell whether all replicas can apply such a deletion."""
-        return features.DELETING_LOST_ROWS.is_active(self.router.routing.cluster_version)
 
     async def _wait_for_pending_writes(self, start: bytes, end: bytes) -> None:
         """Scan a range of the first data group, so that its leader waits for pending writes."""

@@ -23,7 +23,7 @@ def encode_unless_outdated(table_name: str, encode: Callable[[Any], _Keys], valu
         raise ObjectNotInPrerequisiteState(
             f'this primary key of table "{table_name}" cannot be used until the table is renewed',
             detail="An earlier release may have given one of its letters another lower case.",
-            hint="From cluster version 15 on, the cluster renews it by itself; see SHOW ALERTS.",
+            hint="The cluster renews it by itself; see SHOW ALERTS.",
         )
     return keys
 

@@ -20,7 +20,7 @@ from __future__ import annotations
 from functools import partial
 from itertools import chain
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 from zlib import crc32
 
 from msgspec.structs import replace
@@ -83,13 +83,6 @@ def _getter(positions: Sequence[int]) -> Callable[[Row], Values]:
         position = positions[0]
         return lambda row: (row[position],)
     return itemgetter(*positions)
-
-
-class RowWriter(Protocol):
-    """The process that writes rows."""
-
-    def may_pack_rows(self) -> bool:
-        """Tell whether every node can read packed rows and compressed values."""
 
 
 class EntryReader(NamedTuple):
@@ -483,21 +476,21 @@ class TableCodec:
             found = self._decoders[columns] = self._row_codec.decoder(columns)
         return found
 
-    def payload_of(self, row: Row, writer: RowWriter) -> bytes:
+    def payload_of(self, row: Row) -> bytes:
         """Return a row as it is to be stored."""
         plain = self.encode(row)
-        return plain if len(plain) <= PLAIN_BYTES_MAX else self.pack(plain, writer)
+        return plain if len(plain) <= PLAIN_BYTES_MAX else self.pack(plain)
 
-    def payloads_of(self, rows: Sequence[Row], writer: RowWriter) -> list[bytes]:
+    def payloads_of(self, rows: Sequence[Row]) -> list[bytes]:
         """Like ``payload_of``, for many."""
         plain = list(map(self.encode, rows))
         if not plain or max(map(len, plain)) <= PLAIN_BYTES_MAX:
             return plain
-        return [self.pack(each, writer) for each in plain]
+        return [self.pack(each) for each in plain]
 
-    def pack(self, plain: bytes, writer: RowWriter) -> bytes:
+    def pack(self, plain: bytes) -> bytes:
         """Return an encoded row as it is to be stored (PROTOCOL rule 184)."""
-        return packed(plain, self.uncompressed) if writer.may_pack_rows() else plain
+        return packed(plain, self.uncompressed)
 
     def decode_unfetched(self, payload: bytes) -> Row:
         """Return a row with an ``Ext`` for each value that lies outside it."""

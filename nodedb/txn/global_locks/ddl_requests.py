@@ -52,7 +52,7 @@ class ListBuilds(_Question, frozen=True, tag=5):
 
 
 class ListRunningIds(_Question, frozen=True, tag=6):
-    """Asks for the ids of the transactions that may still commit. From cluster version 14 on."""
+    """Asks for the ids of the transactions that may still commit."""
 
 
 class OldestLocker(_Question, frozen=True, tag=7):

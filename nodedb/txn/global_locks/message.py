@@ -23,8 +23,6 @@ EntryName = tuple[int, int]
 
 CATALOG_COMMIT: Final = CatalogResource("commit", 0)
 """A catalog change holds this lock from before it takes its timestamp until it is decided."""
-NOTIFY_COMMIT: Final = CatalogResource("notify", 0)
-"""A transaction with notifications holds this lock over its commit, until they are numbered."""
 COMMIT_MODE: Final = ACCESS_EXCLUSIVE
 GATE: Final = "gate"
 PARENT: Final = "parent"

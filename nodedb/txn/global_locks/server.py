@@ -121,10 +121,8 @@ class GlobalLockServer:
         for lock in {request.lock for request in self.locks.waiting()}:
             owners = (*lock.holders, *(request.owner for request in lock.queue))
             awaited |= _epochs_of(owners)
-        # These two locks block work that does not queue for them: follower reads wait for a catalog
-        # change that is under way, and listeners wait for a commit with notifications.
-        for turn in (m.CATALOG_COMMIT, m.NOTIFY_COMMIT):
-            awaited |= _epochs_of(self.locks.holders(turn, m.COMMIT_MODE))
+        # Follower reads wait for a catalog change that is under way, but do not queue for its lock.
+        awaited |= _epochs_of(self.locks.holders(m.CATALOG_COMMIT, m.COMMIT_MODE))
         # Neither do readers queue for a gate, but they have no mirror for as long as it is held.
         return awaited | {epoch for epoch, _ in self._gates}
 

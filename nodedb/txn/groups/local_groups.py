@@ -163,7 +163,7 @@ class LocalGroups:
                 return scan_closed(leader.group, request)
             case r.ReadMany() if self.is_closed(group_id, request.timestamp):
                 return _read_many(leader.group, request)
-            case r.Aggregate() | AggregateRanges() if self.is_closed(group_id, request.timestamp):
+            case AggregateRanges() if self.is_closed(group_id, request.timestamp):
                 # Its leader may be gone, and the rows are here.
                 return r.Refused(r.NOT_PUSHED_DOWN)
             case _:

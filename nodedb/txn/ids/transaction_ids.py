@@ -1,8 +1,7 @@
 """Assigns the ids by which SQL and replication streams know transactions (ADR 0126).
 
 All processes draw from one hidden sequence. A transaction gets an id only when it asks for one, or
-when it commits changes that a replication slot will read. Below cluster version 14 each process
-numbers its own transactions instead (``nodedb.txn.ids.numbering``).
+when it commits changes that a replication slot will read.
 """
 
 from __future__ import annotations
@@ -19,7 +18,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterator
 
     from nodedb.runtime.waiter import Interrupts
-    from nodedb.txn.ids.numbering import TransactionNumbers
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.transaction import Transaction
 
@@ -35,11 +33,8 @@ class TransactionIds:
     start_compaction: Callable[[], None]
     """Both are set by ``nodedb.txn.transaction_outcomes``."""
 
-    def __init__(self, manager: RunningTransactions, numbers: TransactionNumbers) -> None:
-        self._numbers = numbers
+    def __init__(self, manager: RunningTransactions) -> None:
         self._manager = manager
-        self.are_shared: Callable[[], bool] = lambda: True
-        """Tells whether every process draws its ids from the sequence."""
         self.newest = 0
         """The highest id that this process has drawn."""
         self._running: set[int] = set()
@@ -59,8 +54,8 @@ class TransactionIds:
 
     async def assign(self, transaction: Transaction) -> int:
         """Return a transaction's id, which it gets now if it has none. Raises 40001, 57P03."""
-        if transaction.number or not self.are_shared():
-            return self._numbers.number(transaction)
+        if transaction.number:
+            return transaction.number
         self._drawing.add(transaction)
         try:
             number = await self._draw(transaction.interrupts)
@@ -76,20 +71,16 @@ class TransactionIds:
     def prepare_commit(self, transaction: Transaction) -> None:
         """Add the commit record to a transaction that has an id.
 
-        A writer that got its number before the upgrade fails with 40001, because snapshots already
-        take all those numbers for ended.
+        A writer that has ended meanwhile fails with 40001, because snapshots take it for aborted.
         """
         if transaction.number in self._running:
             write_commit_record(transaction)
-        elif self.are_shared() and transaction.has_changes:
+        elif transaction.has_changes:
             raise leader_has_changed()
 
-    def end(self, transaction: Transaction, *, is_aborted: bool) -> None:
+    def end(self, transaction: Transaction) -> None:
         """Note the end of a transaction that has an id."""
         self._running.discard(transaction.number)
-        if not self.are_shared():
-            timestamp = self._manager.group.last_timestamp
-            self._numbers.note_end(transaction, timestamp, is_aborted=is_aborted)
 
     @contextmanager
     def in_doubt(self, transaction: Transaction) -> Iterator[None]:

@@ -212,7 +212,7 @@ class RoutedScan(BufferedScan):
         limit: int | None,
     ) -> RoutedScan:
         """Scan spans of a table's rows or of an index, at the groups that can have them."""
-        vshards = None if keys.batch is None else whole_keys(codec, index, spans)
+        vshards = whole_keys(codec, index, spans)
         if vshards is not None:
             scan = cls(keys, [(key, key + b"\0") for key in vshards], reverse=reverse, limit=limit)
             scan.calls.key_vshards = vshards

@@ -100,9 +100,7 @@ class RoutedStore(StatementStore):
     @property
     def lanes(self) -> LaneState | None:
         """Reads are sent together, unless all are expected to be local."""
-        if self.routed.is_led_here or (batch := self.routed.batch) is None:
-            return None
-        return batch.lanes
+        return None if self.routed.is_led_here else self.routed.batch.lanes
 
     @property
     def row_facts(self) -> RoutedRowVersions:
@@ -433,9 +431,7 @@ class RoutedStore(StatementStore):
 
         def by_index(some: Sequence[KeySpan] | None) -> Cursor:
             asked = RoutedScan.of_spans(routed, codec, index, some, reverse=reverse, limit=limit)
-            return routed_reads.rows_of_entries(
-                self, routed, asked, codec, index, columns, pushdown
-            )
+            return routed_reads.rows_of_entries(self, asked, codec, index, columns, pushdown)
 
         if (
             follows_tenant_in_rows(access.table, index_id)

@@ -89,7 +89,7 @@ class BatchWriter:
         if entries is None:
             return False
         come = [
-            _Writes(keys, codec.payloads_of(rows, self._manager), vshards, is_unique=True),
+            _Writes(keys, codec.payloads_of(rows), vshards, is_unique=True),
             *entries,
         ]
         # Under an exclusive table lock no row locks are needed, so a table that was just emptied or
@@ -151,7 +151,7 @@ class BatchWriter:
             return False
         vshards = codec.vshards_of(keys, news)
         gone: list[_Writes] = []
-        come = [_Writes(keys, codec.payloads_of(news, self._manager), vshards, is_unique=False)]
+        come = [_Writes(keys, codec.payloads_of(news), vshards, is_unique=False)]
         for index in codec.indexes:
             if index.tokens is not None:
                 if (tokens := self._changed_tokens(index, olds, news, vshards)) is None:

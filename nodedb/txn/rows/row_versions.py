@@ -78,12 +78,6 @@ class RowVersions:
     def __init__(self, store: RowView) -> None:
         self._store = store
 
-    def _check_cluster(self) -> None:
-        if not self._store.manager.may_write_chunks():
-            raise FeatureNotSupported(
-                'system column "xmin" is not supported until all nodes are upgraded'
-            )
-
     def shown_xid(self) -> int:
         """Return the transaction's xid as the monitoring views show it, without assigning one."""
         return self._store.transaction.xid
@@ -92,8 +86,7 @@ class RowVersions:
         """Return the transaction's xid. If it ``is_kept``, its rows will have that ``xmin``."""
         transaction = self._store.transaction
         await self._store.manager.ids.assign(transaction)
-        if is_kept and not transaction.stamps_rows:
-            self._check_cluster()
+        if is_kept:
             transaction.stamps_rows = True
         return transaction.xid
 
@@ -237,7 +230,6 @@ class RoutedRowVersions(RowVersions):
         """Fetch them ahead, with one request for each table and group."""
         routed = self._routed
         for table, clusterings in rows:
-            self._check_cluster()
             codec = codec_of(table)
             places = [routed.row_place(codec, each) for each in clusterings]
             found = await routed.read_at_leaders(places, wants_xmins=True)

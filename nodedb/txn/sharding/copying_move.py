@@ -162,10 +162,7 @@ class CopyingMove:
         await self._ask(self._step.target, m.SaveProgress(self._copy_id, bound, as_of))
 
     async def _await_journal(self) -> None:
-        """Wait until the new group, which may be brand new, journals what slots need.
-
-        A leader of an older release serves before that (rule 190).
-        """
+        """Wait until the new group, which may be brand new, journals what slots need."""
         while version := self._router.routing.slots_version:
             page = await self._ask(self._step.target, ReadJournal())
             assert isinstance(page, JournalPage)

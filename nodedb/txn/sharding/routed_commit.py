@@ -69,7 +69,7 @@ def _is_streamed(router: Router, transaction: Transaction) -> bool:
         router.coordination.participants_of(transaction),
     )
     return isinstance(writes, LargeBuffer) and participants.is_surely_long(
-        len(writes), transaction.buffer.byte_count, router.routing.cluster_version
+        len(writes), transaction.buffer.byte_count
     )
 
 
@@ -301,19 +301,18 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     if transaction.record is not None:
         participants.timestamp_count = transaction.record.timestamp_count
     participants.check_cancel = transaction.check_cancel
-    routing, group_of = router.routing, router.routing.group_of
+    group_of = router.routing.group_of
     if isinstance(writes, LargeBuffer) and _is_streamed(router, transaction):
         stream, spilled = StreamedWrites(router, writes), participants.spilled
         vshards = await stream.measure(transaction.check_cancel)
         await router.coordination.hold_writes(transaction, participants, vshards)
         stream.route(0 if spilled is None else spilled.replaced_bytes(len(writes)))
-        participants.take_long(stream, stream.needed, routing.cluster_version)
+        participants.take_long(stream, stream.needed)
         return
     await router.coordination.hold_writes(transaction, participants, None)
     await participants.take_writes(
         (
             (group_of(key, vshard), (vshard, key, payload))
             for key, (_, payload, vshard, _) in writes.items()
-        ),
-        router.routing.cluster_version,
+        )
     )

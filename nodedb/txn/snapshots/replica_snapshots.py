@@ -17,7 +17,6 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 from weakref import WeakKeyDictionary
 
-from cluster import features
 from nodedb.kv.group import TIMESTAMP_MIN
 from nodedb.kv.requests.snapshot_requests import AskSnapshot, SnapshotGrant
 from nodedb.kv.requests.tail_requests import TailPart
@@ -119,8 +118,6 @@ class ReplicaSnapshots:
 
     def follows(self, group_id: int) -> bool:
         """Tell whether this process is a follower or a reader of a group, and may ask."""
-        if not features.REPLICA_READS.is_active(self._routing.cluster_version):
-            return False
         if self._rests_until and group_id in self._rests_until:
             if self._now() < self._rests_until[group_id]:
                 return False

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import msgspec
 from msgspec.structs import replace
 
-from cluster import features
 from cluster.transport.api import PeerUnavailable, StreamBroken, TransportError
 from cluster.transport.methods import QUERY_PART
 from nodedb.derived.columns.copies import CHANGED_KEYS_MIN
@@ -98,9 +97,8 @@ class PartCalls:
         A group whose leader is not known is read from here.
         """
         found: dict[int, list[int]] = {}
-        if features.QUERY_PARTS.is_active(self._routing.cluster_version):
-            for group_id in self._routing.hashed_owners:
-                found.setdefault(self._leader_of(group_id) or self._node_id, []).append(group_id)
+        for group_id in self._routing.hashed_owners:
+            found.setdefault(self._leader_of(group_id) or self._node_id, []).append(group_id)
         return {} if found.keys() == {self._node_id} else dict(sorted(found.items()))
 
     async def compute(

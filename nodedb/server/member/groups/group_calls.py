@@ -6,7 +6,6 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.transport.api import PeerUnavailable
 from nodedb.kv.leader.exchange import Exchange
 from nodedb.kv.leader.group_requests import NO_REPLICA, GroupRequests, begin_answer
@@ -38,7 +37,7 @@ class GroupCalls:
         self,
         member: ClusterMember,
         transactions: TransactionManager,
-        metadata: MetadataState,
+        _metadata: MetadataState,
         local: LocalGroups,
         decided: DecidedChanges,
     ) -> None:
@@ -51,10 +50,7 @@ class GroupCalls:
             transactions.timers,
             replicator.now,
             self,
-            ReadCosts(
-                local.pages.counts,
-                lambda: features.DISK_FIGURES.is_active(metadata.cluster.cluster_version),
-            ),
+            ReadCosts(local.pages.counts),
         )
         self.requests.on_requests = transactions.scheduler.note_visitor
         self._leader_of = member.directory.leader_of

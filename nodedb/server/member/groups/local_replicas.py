@@ -84,8 +84,6 @@ class LocalReplicas:
         """These two are for ``HandOvers``. The sessions set them, for their sequences."""
         self._hand_overs = HandOvers(
             replicator,
-            member.timers,
-            lambda group_id: leader.state if (leader := self._leaders.get(group_id)) else None,
             member.placing.start_transfer,
             lambda group_id: self.write_back(group_id),  # noqa: PLW0108  it is set later
             lambda group_id: self.is_writing(group_id),  # noqa: PLW0108
@@ -132,7 +130,7 @@ class LocalReplicas:
         self._stored.collect_in(leader)
 
     def _carrier_of(self, group_id: int) -> LockHandOver | None:
-        leader = self._leaders.get(group_id) if self._member.placing.do_locks_travel else None
+        leader = self._leaders.get(group_id)
         return None if leader is None else leader.hand_over
 
     def _remove(self, group_id: int) -> bool:

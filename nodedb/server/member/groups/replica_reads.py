@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.groups.local_groups import LocalGroups
 
-READS: Final = r.Read, r.Scan, r.Aggregate, ScanRanges, AggregateRanges, r.ReadMany
+READS: Final = r.Read, r.Scan, ScanRanges, AggregateRanges, r.ReadMany
 ANSWER_SECONDS: Final = 2.0
 _asked: Final = msgspec.msgpack.Decoder(tuple[Pair, bytes])
 
@@ -41,7 +41,7 @@ class ReplicaReads:
         member.transport.on_call(REPLICA_READ, self._on_call)
 
     def ask(
-        self, group_id: int, request: r.ReadPart | r.Scan | r.Aggregate | r.ReadMany
+        self, group_id: int, request: r.ReadPart | r.Scan | r.ReadMany
     ) -> Awaitable[r.Answer] | None:
         """Start asking the replicas, or return None if the read must go to the leader."""
         pair = self._member.follower_reads.newest_pairs.get(group_id)

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster import features
 from cluster.ids import METADATA_GROUP
 from cluster.membership.fitness import (
     SLOW_MS,
@@ -87,16 +86,11 @@ class FitnessWatch:
         self._log_change()
 
     def peers(self) -> list[int]:
-        """Return the other processes, except those of a release that knows no reports.
-
-        Any thread may call it.
-        """
+        """Return the other processes. Any thread may call it."""
         return [
             node_id
             for node_id, record in list(self._metadata.cluster.nodes.items())
-            if node_id != self._replicator.node_id
-            and record.state != "decommissioned"
-            and features.FITNESS_REPORTS.is_known_to(record.wire_version)
+            if node_id != self._replicator.node_id and record.state != "decommissioned"
         ]
 
     def slow_disks(self) -> dict[int, str]:

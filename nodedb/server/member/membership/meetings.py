@@ -2,8 +2,7 @@
 
 A batch for a peer that was met begins with this store's run id and the number of its last durable
 log batch. So a peer remembers a mark that covers every vote and acknowledgement it has received.
-Other batches leave without a mark, as older releases expect. A receiver that knows marks holds
-those back until the two have met.
+Other batches leave without a mark, and the receiver holds those back until the two have met.
 
 Peers that exchange no Raft messages hear of this store's progress by a call each second.
 """
@@ -18,7 +17,6 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 from msgspec.structs import replace
 
-from cluster import features
 from cluster.ids import METADATA_GROUP
 from cluster.membership.lineage import Amnesia
 from cluster.membership.marks import MarkBook, MarkMessage, StoreFault
@@ -150,12 +148,7 @@ class Meetings:
             self._hold(peer, payload[_MARK.size :])
 
     def _on_unmarked(self, peer: Peer, payload: bytes) -> None:
-        if self._is_over:
-            return
-        if not features.STORE_MARKS.is_known_to(peer.wire_version):
-            self._book.may_have_epoch = True
-            self._deliver(peer, payload)
-        else:
+        if not self._is_over:
             self._hold(peer, payload)
 
     def _hold(self, peer: Peer, batch: bytes) -> None:
@@ -180,7 +173,7 @@ class Meetings:
             if node_id in self._book.met:
                 if self._told.get(node_id) != news:
                     due.append((called_at, node_id, address))
-            elif features.STORE_MARKS.is_known_to(record.wire_version):
+            else:
                 self._call(node_id, address)
         if due:
             self._call(*min(due)[1:])

@@ -21,7 +21,6 @@ from nodedb.runtime.waiter import Waiter
 from nodedb.session.context.reports import (
     SESSIONS_MAX,
     TEXTS_BYTES_MAX,
-    CountedStatement,
     PeerAnswer,
     Subject,
 )
@@ -235,30 +234,6 @@ async def _report_catalog(node: SessionManager, arguments: tuple[int, ...]) -> o
     return None if found is None else catalog_for_importer(found.catalog, arguments[-1])
 
 
-async def _report_statements(node: SessionManager, arguments: tuple[int, ...]) -> object:
-    """Report on shapes. The argument tells how many of the last two fields the asker can read."""
-    end = CountedStatement._fields.index("since") + sum(arguments)
-    return [each[:end] for each in await report_statements(node)]
-
-
-async def _report_databases(node: SessionManager, arguments: tuple[int, ...]) -> object:
-    """Report on databases. An older node sends no argument and gets two fields fewer."""
-    found = await database_rows.report_databases(node)
-    return found if arguments else [each[:-2] for each in found]
-
-
-async def _report_texts(node: SessionManager, arguments: tuple[int, ...]) -> object:
-    """Report on statements. An older node sends no argument and gets one field fewer."""
-    found = await report_texts(node)
-    return found if arguments else [each[:-1] for each in found]
-
-
-async def _report_samples(node: SessionManager, arguments: tuple[int, ...]) -> object:
-    """Report the history. An older node sends no third argument and gets one field fewer."""
-    found = await report_samples(node, arguments)
-    return found if arguments[2:] else [each[:-1] for each in found]
-
-
 async def _report_sessions(node: SessionManager, _arguments: tuple[int, ...]) -> object:
     count = min(len(node.sessions.local) + len(node.sessions.forwarded), SESSIONS_MAX)
     return await report_sessions(node, TEXTS_BYTES_MAX // max(count, 1))
@@ -267,7 +242,7 @@ async def _report_sessions(node: SessionManager, _arguments: tuple[int, ...]) ->
 _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaitable[object]]]] = {
     "sessions": _report_sessions,
     "locks": lambda node, _: report_locks(node),
-    "databases": _report_databases,
+    "databases": lambda node, _: database_rows.report_databases(node),
     "load": lambda node, _: report_load(node),
     "hot keys": lambda node, _: report_hot_keys(node),
     "tenants": lambda node, _: report_tenants(node),
@@ -278,7 +253,7 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "forms' plans": lambda node, arguments: report_plans(node, *arguments),
     "forms' advice": lambda node, arguments: report_advice(node, *arguments),
     "forms' examples": lambda node, arguments: report_examples(node, *arguments),
-    "statements": _report_statements,
+    "statements": lambda node, _: report_statements(node),
     "statements' history": lambda node, _: report_history(node),
     "statements' reset": reset_here,
     "objects": lambda node, given: report_objects(
@@ -293,12 +268,12 @@ _REPORTS: Final[dict[Subject, Callable[[SessionManager, tuple[int, ...]], Awaita
     "relations' space": report_relations,
     "store's space": lambda node, _: report_store(node),
     "health": lambda node, _: report_health(node),
-    "history": _report_samples,
+    "history": report_samples,
     "events": lambda node, _: report_events(node),
     "waits": lambda node, _: report_waits(node),
     "settings": lambda node, _: report_settings(node),
     "backups": report_backups,
-    "texts": _report_texts,
+    "texts": lambda node, _: report_texts(node),
     "clients' texts": lambda node, given: report_texts(node, given[0]),
     "recording": report_recording,
     "replication": lambda node, _: report_replication(node),

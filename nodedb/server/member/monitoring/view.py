@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, Protocol
 
-from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.settings import LACKS_PROCESSOR
 from cluster.raft.configuration import quorum_size
@@ -235,8 +234,6 @@ class LiveClusterView:
         """
         if leaderless := self._leaderless():
             cluster = self._metadata.cluster
-            if not features.PARTIAL_READINESS.is_active(cluster.cluster_version):
-                return False  # As its peers of an earlier release answer.
             lost = self._without_majority(g for g in cluster.groups if g > FIRST_DATA_GROUP)
             has_rows_left = cluster.groups_with_vshards() - lost
             if leaderless - lost or not has_rows_left:

@@ -14,7 +14,6 @@ import logging
 import math
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.errors import ClusterError
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.membership.placement import (
@@ -295,16 +294,10 @@ class ReplicaPlacer:
         except ClusterError as error:
             _LOGGER.info("group %d: the change is postponed: %s", group_id, error, extra=extra)
 
-    @property
-    def do_locks_travel(self) -> bool:
-        """Tell whether an orderly change of leader keeps the row locks."""
-        cluster = self._metadata.cluster
-        return cluster.is_distributed and features.LOCK_HAND_OVER.is_active(cluster.cluster_version)
-
     def hand_over(
         self, group_id: int, successor: int, patience_seconds: float = TRANSACTIONS_SECONDS_MAX
     ) -> None:
-        """Transfer a group so that its lock holders can finish. Call this until it is done."""
+        """Transfer a group together with its row locks. Call this until it is done."""
         if self._fitness.is_unfit(self._replicator.node_id):
             patience_seconds = min(patience_seconds, UNFIT_SECONDS_MAX)
         if self._hand_over is None or not self._metadata.cluster.is_distributed:
@@ -379,8 +372,8 @@ class ReplicaPlacer:
                 self._replicator.transfer_leadership(group_id, successor)
 
     def transfer(self, group_id: int, target: int) -> None:
-        """Transfer a group without waiting for its lock holders."""
-        if self.do_locks_travel and group_id != METADATA_GROUP:
+        """Transfer a data group with its row locks, or the metadata group at once."""
+        if group_id != METADATA_GROUP:
             self.hand_over(group_id, target)
         else:
             self.start_transfer(group_id, target)

@@ -1,8 +1,7 @@
 """Tells the peers how much each writer may commit while this process's disk is overloaded.
 
 A follower applies every row that its leader does, and any process may coordinate the writers. So a
-limit goes to all of them, as a plain message that is repeated while it holds. Below cluster version
-21 nothing is sent, and a process slows only the writers that it coordinates itself.
+limit goes to all of them, as a plain message that is repeated while it holds.
 """
 
 from __future__ import annotations
@@ -12,7 +11,6 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster import features
 from cluster.transport.methods import WRITE_LIMIT
 from nodedb.kv.replication.write_throttle import WriteLimit
 
@@ -36,8 +34,6 @@ def share_write_limits(
     """Send this process's limits from now on, and obey those of its peers."""
 
     def send(limit: WriteLimit) -> None:
-        if not features.WRITE_LIMITS.is_active(metadata.cluster.cluster_version):
-            return
         payload = msgspec.msgpack.encode(limit)
         for node_id, record in metadata.cluster.nodes.items():
             is_peer = node_id != replicator.node_id and record.state != "decommissioned"

@@ -24,7 +24,6 @@ import logging
 import math
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.follower_read import (
     Ask,
     BadFollowerReadMessage,
@@ -271,12 +270,6 @@ class FollowerReads:
     def on_cycle(self) -> None:
         """Answer the requests that could not be answered when they arrived."""
         if not self._owed:
-            return
-        cluster = self._metadata.cluster
-        if cluster.has_several_groups and not features.CLOSED_TIMESTAMP_PER_GROUP.is_active(
-            cluster.cluster_version
-        ):
-            self._owed.clear()
             return
         now = self._now()
         self._owed = {n: owed for n, owed in self._owed.items() if owed[1] > now - OWED_SECONDS}

@@ -16,7 +16,6 @@ import asyncio
 import logging
 from typing import TYPE_CHECKING, Final, Literal
 
-from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from nodedb.kv.replication.withdrawal import Withdrawal
 from nodedb.runtime.errors import ReplicaWithdrawn
@@ -93,7 +92,7 @@ class Repairs:
         self._lost_until: dict[Place, float] = {}
         self._was_whole = False
         replicator.can_replace, replicator.on_torn = self.can_replace, self._on_torn
-        snapshots.is_lost = lambda damage: self._has_version() and self._is_lost(damage)
+        snapshots.is_lost = self._is_lost
         snapshots.on_offer = self._report_withdrawn  # A small one may be installed before a step.
         engine.damage.judge = self._judge
 
@@ -103,14 +102,11 @@ class Repairs:
         return sum(each.core.is_withdrawn for each in self._replicator.replicas.values())
 
     def can_replace(self, group_id: int) -> bool:
-        """Tell whether a group has another voter, and all nodes know how to repair."""
+        """Tell whether a group has another voter."""
         replica = self._replicator.replicas.get(group_id)
-        if replica is None or not self._has_version():
+        if replica is None:
             return False
         return any(voter != self._replicator.node_id for voter in replica.core.configuration.voters)
-
-    def _has_version(self) -> bool:
-        return features.REPAIR.is_active(self._metadata.cluster.cluster_version)
 
     def replace(self, group_id: int, reason: str) -> None:
         """Withdraw a replica at once, until a snapshot has replaced its state.

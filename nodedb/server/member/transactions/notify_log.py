@@ -1,25 +1,20 @@
 """NOTIFY in a cluster: notifications travel in the metadata log.
 
 A transaction with notifications takes two entries of that log: one opens its ticket before the
-commit, and one brings its notifications afterwards (``ticket_writer``). From cluster version 21 on
-its client waits only for the first, and listeners that must hear the commit wait for the second
-(``answered_tickets``). Each process delivers to its own listeners as it applies the log, at its own
-pace (``nodedb.kv.metadata.notification_order``, PROTOCOL rule 86).
-
-Below cluster version 12 a transaction uses an older protocol instead, under the global lock
-``NOTIFY_COMMIT``. The cluster's first tickets are opened under that lock too, and from version 12
-on the leader turns the older protocol away. So the two protocols never overlap.
+commit, and one brings its notifications afterwards (``ticket_writer``). Its client waits only for
+the first, and listeners that must hear the commit wait for the second (``answered_tickets``). Each
+process delivers to its own listeners as it applies the log, at its own pace
+(``nodedb.kv.metadata.notification_order``, PROTOCOL rule 86).
 """
 
 from __future__ import annotations
 
 import contextlib
 from collections import deque
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster import features
 from cluster.metadata.command import Announce, CloseTicket, OpenTicket, TicketNotifications
 from cluster.transport.methods import NOTIFY_ANSWERED, NOTIFY_BACKLOG, NOTIFY_LOG
 from nodedb.kv.metadata.notification_order import Lost, Released
@@ -27,9 +22,7 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.server.member.transactions.answered_tickets import AnsweredTickets
 from nodedb.server.member.transactions.ticket_writer import ENTRY_BYTES, ITEM_BYTES, TicketWriter
-from nodedb.session.context.advisory_locks import SessionLockOwner
-from nodedb.txn.global_locks.message import COMMIT_MODE, NOTIFY_COMMIT
-from nodedb.txn.liveness.calls import CALL_SECONDS, in_background, started
+from nodedb.txn.liveness.calls import CALL_SECONDS, started
 from sql.errors import CannotConnectNow, SqlError
 
 if TYPE_CHECKING:
@@ -55,19 +48,6 @@ _backlogs: Final = msgspec.msgpack.Decoder(tuple[int, int])
 _entries: Final = msgspec.msgpack.Decoder(Announce)
 
 
-class Broadcast(Protocol):
-    """One transaction's notifications in the older protocol."""
-
-    async def foretell(self) -> bool:
-        """Announce the channels before the commit; False if the leader turns the protocol away."""
-
-    def tell(self) -> Awaitable[None]:
-        """Deliver the notifications after the commit."""
-
-    def call_off(self, *, may_have_committed: bool) -> Awaitable[None]:
-        """Tell all processes that the notifications will not come."""
-
-
 class NotifyLog:
     """Logs this process's notifications, and delivers those of all processes to its listeners.
 
@@ -87,8 +67,6 @@ class NotifyLog:
     ) -> None:
         self.order = order
         self.transactions = transactions
-        self.older: Callable[[int, int, list[tuple[str, str]]], Broadcast] | None = None
-        """Makes the broadcast of a transaction's notifications below cluster version 12."""
         self._hub = hub
         self._liveness = liveness
         self._host = host
@@ -114,16 +92,6 @@ class NotifyLog:
     def _become_announcer(self) -> None:
         """Take over from the hub, now that sessions listen in their own processes."""
         self._hub.announcer = self
-
-    @property
-    def is_available(self) -> bool:
-        """Tell whether all nodes can apply the entries."""
-        return features.LOGGED_NOTIFICATIONS.is_active(self._host.cluster.cluster_version)
-
-    @property
-    def may_answer_early(self) -> bool:
-        """Tell whether every future leader makes listeners wait for the answered tickets."""
-        return features.EARLY_NOTIFY_ANSWERS.is_active(self._host.cluster.cluster_version)
 
     def _follow_order(self) -> None:
         self._note_backlogs()
@@ -154,12 +122,11 @@ class NotifyLog:
 
     async def measure_backlogs(self) -> None:
         """Ask all processes for their backlogs as of now. Raises 40001, 57P03."""
-        if self.is_available:
-            index = await self._liveness.ask_leader(NOTIFY_LOG, b"")
-            answers = await self._liveness.ask_all(NOTIFY_BACKLOG, index)
-            answers.pop(self._liveness.node_id, None)
-            others = map(_backlogs.decode, answers.values())
-            self._hub.backlog_elsewhere = max([(self.order.held_bytes, 0), *others])
+        index = await self._liveness.ask_leader(NOTIFY_LOG, b"")
+        answers = await self._liveness.ask_all(NOTIFY_BACKLOG, index)
+        answers.pop(self._liveness.node_id, None)
+        others = map(_backlogs.decode, answers.values())
+        self._hub.backlog_elsewhere = max([(self.order.held_bytes, 0), *others])
 
     async def _tell_backlog(self, _node_id: int, _epoch: int, index: bytes) -> bytes:
         await self._deliver_up_to(index)
@@ -203,15 +170,13 @@ class NotifyLog:
 
     async def catch_up(self) -> None:
         """Deliver here the notifications of all commits that have returned. Raises 40001, 57P03."""
-        if self.is_available:
-            await _within_limit(self.transactions, started(self._catch_up()))
+        await _within_limit(self.transactions, started(self._catch_up()))
 
     async def hear_recent(self) -> None:
         """Deliver what the leader has released, unless that takes over ``RECENT_SECONDS_MAX``."""
-        if self.is_available:
-            heard = started(self._deliver_logged(RECENT_SECONDS_MAX))
-            with contextlib.suppress(SqlError):
-                await _within_limit(self.transactions, heard, seconds=RECENT_SECONDS_MAX)
+        heard = started(self._deliver_logged(RECENT_SECONDS_MAX))
+        with contextlib.suppress(SqlError):
+            await _within_limit(self.transactions, heard, seconds=RECENT_SECONDS_MAX)
 
     async def _deliver_logged(self, seconds: float) -> None:
         if self._writer is not None:
@@ -261,29 +226,14 @@ class _LoggedNews:
         self._log = log
         self._manager = log.transactions
         self._commit = commit
-        self._turn = SessionLockOwner(commit.process_id)
-        self._older: Broadcast | None = None
         self._writer: TicketWriter | None = None
         self._ticket = self._timestamp = 0
 
     async def foretell(self, transaction: Transaction) -> None:
-        manager, interrupts = self._manager, transaction.interrupts
-        if self._log.order.is_in_use:
-            await self._open(transaction)
-        else:
-            locks = manager.table_locks
-            await locks.take(transaction, NOTIFY_COMMIT, COMMIT_MODE, owner=self._turn)
-            if not self._log.is_available:
-                assert self._log.older is not None
-                self._older = self._log.older(*self._commit)
-                if await interrupts.wait(started(self._older.foretell())):
-                    return
-                self._older = None
-            await self._open(transaction)
-            locks.release_all(self._turn)
+        await self._open(transaction)
         if not transaction.has_rows:
-            await manager.catch_up(interrupts)  # Its commit takes no timestamp.
-        self._timestamp = manager.shown_timestamp()
+            await self._manager.catch_up(transaction.interrupts)  # Its commit takes no timestamp.
+        self._timestamp = self._manager.shown_timestamp()
 
     async def _open(self, transaction: Transaction) -> None:
         writer = self._writer = self._log.writer_of(transaction.epoch)
@@ -296,14 +246,11 @@ class _LoggedNews:
         await _within_limit(self._manager, opened, transaction.interrupts.wait)
 
     async def tell(self, timestamp: int) -> None:
-        if self._older is not None:
-            await self._end_turn(self._older.tell())
-            return
         writer, parts = self._writer, list(_in_parts(self._commit.notifications))
         assert writer is not None
         closing = CloseTicket(self._ticket, "committed", timestamp or self._timestamp)
         some, byte_count = parts[0]
-        if byte_count <= EARLY_BYTES_MAX and self._log.may_answer_early:  # It is the only part.
+        if byte_count <= EARLY_BYTES_MAX:  # It is the only part.
             told = writer.close_early(TicketNotifications(self._ticket, some), byte_count, closing)
         else:
             for some, byte_count in parts:
@@ -314,21 +261,10 @@ class _LoggedNews:
             await _within_limit(self._manager, told)
 
     def call_off(self, *, may_have_committed: bool) -> None:
-        if self._older is not None:
-            telling = self._older.call_off(may_have_committed=may_have_committed)
-            in_background(self._manager.timers, "notifications", self._end_turn(telling))
-            return
         if self._writer is not None:
             self._writer.write(
                 CloseTicket(self._ticket, "unknown" if may_have_committed else "aborted", 0)
             )
-        self._manager.table_locks.release_all(self._turn)
-
-    async def _end_turn(self, telling: Awaitable[None]) -> None:
-        try:
-            await telling
-        finally:
-            self._manager.table_locks.release_all(self._turn)
 
 
 def _in_parts(

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster import features
 from cluster.transport.methods import DISK_ROOM
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.liveness.calls import started
@@ -30,7 +29,7 @@ _MIB: Final = 1 << 20
 
 
 class RoomCalls:
-    """Asks and answers that question. Below cluster version 17 a process asks only itself."""
+    """Asks and answers that question."""
 
     def __init__(self, liveness: Liveness, metadata: MetadataState, router: Router) -> None:
         self._liveness = liveness
@@ -60,8 +59,7 @@ class RoomCalls:
 
     async def _ask_all(self, question: bytes) -> dict[int, tuple[int, list[int]]]:
         liveness = self._liveness
-        is_known = features.ROOM_CHECKS.is_active(self._metadata.cluster.cluster_version)
-        nodes = sorted(liveness.live_epochs()) if is_known else [liveness.node_id]
+        nodes = sorted(liveness.live_epochs())
         calls = {node_id: started(liveness.ask(node_id, DISK_ROOM, question)) for node_id in nodes}
         answered: Waiter[None] = Waiter()
 

@@ -1,7 +1,6 @@
 """Asks the groups for some ranges of a statement, and records what they have covered.
 
-From cluster version 11 on, one request to each group has all ranges. Below it, the caller passes
-one range at a time. A call routes again if vshards have moved while it waited.
+One request to each group has all ranges. A call routes again if vshards have moved while it waited.
 """
 
 from __future__ import annotations
@@ -47,7 +46,7 @@ class RangeCalls:
 
     def takes_many(self, start: bytes) -> bool:
         """Tell whether one call can have several ranges of the index of this key."""
-        return self._keys.batch is not None and start >= FIRST_TABLE_STORAGE_ID
+        return start >= FIRST_TABLE_STORAGE_ID
 
     def shares(self, ranges: Sequence[Range]) -> Shares:
         """Return the groups that may have had keys of some ranges, each with its ranges."""
@@ -108,7 +107,7 @@ class RangeCalls:
         elif len(shares) > 1:
             limit = min(limit // len(shares) + limit // 8 + 4, limit + 1)
         first = next(iter(shares.values()))[0]
-        if keys.batch is None or not self.takes_many(first[0]):
+        if not self.takes_many(first[0]):
             return await keys.participants.scan_at(
                 list(shares),
                 first,
@@ -137,15 +136,6 @@ class RangeCalls:
         """Have each group aggregate the first rows of its ranges. Raises NotPushedDown."""
         keys, pushdown = self._keys, self.pushdown
         assert pushdown is not None
-        if keys.batch is None:
-            starts = [(group_id, own[0][0]) for group_id, own in shares.items()]
-            ((_, end),) = next(iter(shares.values()))
-            found = await keys.participants.aggregate_at(
-                starts, end, keys.timestamp, pushdown, keys.transaction.interrupts
-            )
-            if found is None:
-                raise NotPushedDown
-            return found
         how = keys.timestamp, pushdown.form, pushdown.values
         requests = [(g, AggregateRanges(own, *how)) for g, own in shares.items()]
         answers: list[r.Groups] = []

@@ -10,7 +10,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cluster import features
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.keys import vshards_of_keys
 from nodedb.kv.leader.lock_grants import BATCH_KEYS_MIN
@@ -76,11 +75,9 @@ class RoutedKeys(ReadScope):
         """The answers to ``ReadXmins`` that were fetched ahead from the leaders."""
 
     @property
-    def batch(self) -> ReadBatch | None:
-        """What sends many reads at once; None until every member understands that."""
-        if self._batch is None and features.BATCHED_READS.is_active(
-            self.router.routing.cluster_version
-        ):
+    def batch(self) -> ReadBatch:
+        """What sends many reads at once."""
+        if self._batch is None:
             self._batch = ReadBatch(self.participants, self.transaction.interrupts)
         return self._batch
 

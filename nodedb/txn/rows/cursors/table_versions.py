@@ -5,7 +5,6 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING
 
-from cluster import features
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.reads.copy_reads import read_changes, read_versions
 from nodedb.kv.requests import request as r
@@ -56,11 +55,6 @@ class TableVersions:
     def last_cutover(self) -> int:
         """The timestamp at which vshards last moved."""
         return 0
-
-    @property
-    def has_change_logs(self) -> bool:
-        """Tell whether all leaders can answer ``changes``."""
-        return True
 
     def scanned_groups(self) -> Sequence[int]:
         """Return the groups that a scan of the table would ask."""
@@ -141,11 +135,6 @@ class RoutedVersions(TableVersions):
     def last_cutover(self) -> int:
         """The timestamp at which vshards last moved."""
         return self._routed.router.routing.last_cutover
-
-    @property
-    def has_change_logs(self) -> bool:
-        """Tell whether all leaders can answer ``changes``."""
-        return not features.CHANGE_LOGS.is_held_back(self._routed.router.running.cluster_version())
 
     def scanned_groups(self) -> Sequence[int]:
         """Return the groups that a scan of the table would ask."""

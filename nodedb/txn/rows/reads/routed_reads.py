@@ -10,7 +10,6 @@ from nodedb.txn.rows.routed_scan import RoutedScan, row_keys_for
 
 if TYPE_CHECKING:
     from nodedb.txn.encoding.table_codec import IndexCodec, TableCodec
-    from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
     from nodedb.txn.rows.row_view import RowView
     from sql.executor.store import Cursor, Pushdown
 
@@ -32,7 +31,6 @@ def rows_of(
 
 def rows_of_entries(
     store: RowView,
-    routed: RoutedKeys,
     asked: RoutedScan,
     codec: TableCodec,
     index: IndexCodec,
@@ -42,7 +40,7 @@ def rows_of_entries(
     """Return the cursor over a scan of an index. If they can, leaders answer with the rows."""
     if (reader := index.reader(codec, columns)) is not None:
         return IndexOnlyScan(asked, reader)
-    if routed.batch is not None and _is_unwritten(store, codec, index):
+    if _is_unwritten(store, codec, index):
         asked.calls.rows = row_keys_for(codec, index)
     if asked.calls.rows is not None:
         asked.calls.pushdown = pushdown and pushdown()

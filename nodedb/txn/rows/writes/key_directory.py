@@ -114,8 +114,7 @@ class DirectorySearch:
     async def candidates(self, keys: Collection[bytes]) -> list[Row] | None:
         """Return rows among which are all that have the keys; None if only a scan can tell."""
         view, codec, directory = self._view, self._codec, self._directory
-        lacks_logs = not self._versions.has_change_logs
-        if lacks_logs or directory.is_too_large or view.timestamp < directory.basis.last_cutover:
+        if directory.is_too_large or view.timestamp < directory.basis.last_cutover:
             return None
         try:
             for group_id in directory.basis.groups:

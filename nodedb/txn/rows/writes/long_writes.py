@@ -122,9 +122,9 @@ class ChunkWrites:
         self,
         store: RowView,
         codec: TableCodec,
-        name_of: Callable[[bytes, int], Awaitable[bytes]] | None,
+        name_of: Callable[[bytes, int], Awaitable[bytes]],
     ) -> None:
-        """Take ``name_of(key, position)`` to name new values; with None they stay inline."""
+        """Take ``name_of(key, position)`` to name new values."""
         self._store = store
         self._buffer = store.buffer
         self._undo = len(store.buffer.undo)
@@ -161,8 +161,6 @@ class ChunkWrites:
                 continue
             if old and reference and reference.vshard == vshard and value == old[position]:
                 stored[position] = had.pop(position).stored()
-            elif self._name_of is None:
-                stored[position] = value
             else:
                 name = await self._name_of(key, position)
                 stored[position] = (await self._put(value, position, name, vshard)).stored()
@@ -219,7 +217,7 @@ class ChunkWrites:
 
     def _compresses(self, value: str | bytes, position: int) -> bool:
         """Tell by a sample from its middle whether a value is to be compressed."""
-        if position in self.codec.uncompressed or not self._store.manager.may_pack_rows():
+        if position in self.codec.uncompressed:
             return False
         sample = _bytes(value[len(value) // 2 : len(value) // 2 + BLOCK_BYTES])
         return is_worthwhile(compress(sample), sample)

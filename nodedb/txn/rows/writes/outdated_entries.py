@@ -9,12 +9,10 @@ It asks the process's ``key_directory`` for the rows, and scans the table if tha
 from __future__ import annotations
 
 from contextlib import closing
-from functools import cached_property
 from hashlib import blake2b
 from itertools import zip_longest
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from cluster import features
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.txn.encoding.table_codec import former_values, index_values
 from nodedb.txn.rows.cursors.scan import RowScan
@@ -22,10 +20,7 @@ from nodedb.txn.rows.writes.key_directory import DirectorySearch
 from nodedb.txn.rows.writes.row_locks import lock_present, lock_values
 from sql.catalog.key_orders import has_other_library, key_equality
 from sql.catalog.key_versions.key_changes import UNTRUSTED
-from sql.catalog.key_versions.key_inputs import columns_read, key_columns
-from sql.errors import ObjectNotInPrerequisiteState, SqlError
-from sql.functions.earlier_results import UnknownEarlierResult
-from sql.functions.long_calls import suspendable
+from sql.errors import ObjectNotInPrerequisiteState
 from sql.indexes.classes import key_type
 from sql.indexes.differing_keys import is_mixed, possible_keys
 
@@ -34,7 +29,6 @@ if TYPE_CHECKING:
 
     from nodedb.txn.encoding.table_codec import IndexCodec, Values
     from nodedb.txn.rows.row_view import RowView
-    from sql.catalog.descriptor import Column
     from sql.executor.store import TableAccess
     from sql.types.base import Row
 
@@ -50,22 +44,6 @@ def _digest(key: bytes, pointer: bytes) -> int:
     return int.from_bytes(blake2b(key + pointer, digest_size=16).digest())
 
 
-def _refusal(subject: str) -> ObjectNotInPrerequisiteState:
-    return ObjectNotInPrerequisiteState(
-        f"cannot change this row of {subject} while nodes of an older release run",
-        detail="They compute some keys otherwise, and could miss a row or accept its duplicate.",
-        hint="Try again when all nodes are upgraded.",
-    )
-
-
-@suspendable
-def require_earlier_fit(store: RowView, access: TableAccess, rows: Sequence[Row]) -> None:
-    """Raise 55000 if an older node would look for one of the rows in another partition."""
-    fits = access.fits_earlier
-    if fits and store.manager.has_member_without(features.ONE_UNICODE) and not all(map(fits, rows)):
-        raise _refusal(f'partition "{access.table.name}"')
-
-
 class OutdatedEntries:
     """One outdated index, for one batch in which the rows ``come`` replace the rows ``gone``."""
 
@@ -75,8 +53,6 @@ class OutdatedEntries:
         self._codec = store.codec_of(access.table)
         self._index = index
         self._makers = dict(access.makers)
-        is_beside_earlier = features.ONE_UNICODE.is_held_back(store.manager.cluster_version())
-        self._earlier = dict(access.earlier_makers if is_beside_earlier else ())
 
     async def before_write(self, gone: Sequence[Row], come: Sequence[Row]) -> None:
         """Lock the unique keys that rows are about to take, and correct their entries."""
@@ -86,46 +62,16 @@ class OutdatedEntries:
             return
         pairs = zip_longest(gone, come)
         moves = [(old, new) for old, new in pairs if not (old and new and self._stays(old, new))]
-        if self._earlier:
-            await self._spare_others([old for old, _ in moves if old])
         keys = await self._lock_keys([new for _, new in moves if new])
         holders = await self._holders(keys)
         changing = {codec.key_of(old) for old, _ in moves if old}
         for key in keys:
             if key not in holders and self._store.locker.newest_payload(key) is not None:
-                self._refuse_beside_earlier()  # It is the earlier key of another row.
                 put(key, b"", self._index.vshard_of(key))
             # Of stored duplicates, one that keeps the key must end up with the entry.
             for row in sorted(holders.get(key, ()), key=lambda r: codec.key_of(r) not in changing):
                 for entry in self._entries(self._values(row), row):
                     put(entry.key, entry.pointer, entry.vshard)
-
-    async def after_write(self, gone: Sequence[Row], come: Sequence[Row]) -> None:
-        """Move entries to where the nodes of an earlier release look for them."""
-        if self._index.index_id not in self._earlier:
-            return
-        removed: list[_Entry] = []
-        added: list[_Entry] = []
-        for old, new in zip_longest(gone, come):
-            if old and new and self._has_same_inputs(old, new):
-                continue
-            before, after = (
-                row and self._earlier_values(row, is_written=True) for row in (old, new)
-            )
-            is_alike = [before, after] == [row and self._values(row) for row in (old, new)]
-            if is_alike or (old and new and before == after and self._stays(old, new)):
-                continue
-            if old:
-                removed += self._entries(before, old)
-            if new:
-                removed += self._entries(self._values(new), new)
-                added += self._entries(after, new)
-        await self._lock([entry.key for entry in removed + added if entry.is_unique])
-        for number, (key, pointer, vshard, is_unique) in enumerate(removed + added):
-            if not is_unique or self._store.locker.newest_payload(key) in (None, pointer):
-                self._store.buffer.put(key, b"" if number < len(removed) else pointer, vshard)
-            elif number >= len(removed):
-                self._refuse_beside_earlier()
 
     async def lock_holder(self, row: Row, mode: int | None) -> Row | None:
         """Do as ``row_locks.lock_holder`` for the key of a proposed row."""
@@ -162,15 +108,6 @@ class OutdatedEntries:
             await checkpoint()
         return not balance
 
-    async def _spare_others(self, gone: Sequence[Row]) -> None:
-        """Refuse to remove rows whose key of today is the earlier key of another row."""
-        for row in gone:
-            if (values := self._values(row)) != self._earlier_values(row):
-                for entry in (each for each in self._entries(values, row) if each.is_unique):
-                    await self._lock([entry.key])
-                    if self._store.locker.newest_payload(entry.key) not in (None, entry.pointer):
-                        self._refuse_beside_earlier()
-
     def _refuse_other_library(self) -> None:
         """Raise 55000 while a node with the index's own collation library may still read it."""
         index = self._index.index
@@ -178,38 +115,11 @@ class OutdatedEntries:
         if is_read and any(map(has_other_library, index.keys)):
             raise ObjectNotInPrerequisiteState(
                 f'index "{index.name}" has a collation version mismatch',
-                hint="From cluster version 15 on, the cluster sets it aside within seconds.",
+                hint="The cluster sets it aside within seconds.",
             )
 
     def _values(self, row: Row) -> Values | None:
         return former_values(self._index, self._makers, row)
-
-    @suspendable
-    def _earlier_values(self, row: Row, *, is_written: bool = False) -> Values | None:
-        """Unknown values are refused only after the write, so that a duplicate gets 23505."""
-        try:
-            return self._earlier[self._index.index_id](row)
-        except UnknownEarlierResult:
-            if is_written:
-                self._refuse_beside_earlier()
-        except SqlError as error:
-            if not error.sqlstate.startswith("22"):
-                raise
-        return self._values(row)
-
-    def _refuse_beside_earlier(self) -> None:
-        """Raise 55000 while a node may read entries that this write cannot keep right."""
-        if self._earlier and self._store.manager.has_member_without(features.ONE_UNICODE):
-            raise _refusal(f'index "{self._index.index.name}"')
-
-    def _has_same_inputs(self, old: Row, new: Row) -> bool:
-        is_same = all(old[each.position] == new[each.position] for each in self._inputs)
-        return is_same and self._stays(old, new)
-
-    @cached_property
-    def _inputs(self) -> list[Column]:
-        table, index = self._codec.table, self._index.index
-        return key_columns(table, index.keys) + columns_read(table, filter(None, [index.predicate]))
 
     def _key(self, values: Values | None) -> bytes | None:
         return None if values is None else self._index.shared_key(values)
@@ -250,9 +160,6 @@ class OutdatedEntries:
             await self._lock(filter(None, map(self._key, near)))
         else:
             await self._lock(keys)
-        if index.index_id in self._earlier:
-            earlier = map(self._earlier_values, rows)
-            await self._lock(filter(None, map(self._key, earlier)))
         is_by_library = any(key.ordering for key in index.index.keys)
         for values in keys.values() if is_by_library else ():
             await self._lock_parts(values, has_expressions=True)
@@ -309,12 +216,8 @@ async def write_around(
     come: Sequence[Row],
     write: Coroutine[Any, Any, None],
 ) -> None:
-    """Run a write, with what the table's outdated indexes need before and after it."""
+    """Run a write, with what the table's outdated indexes need before it."""
     with closing(write):
-        indexes = store.codec_of(access.table).outdated_indexes
-        entries = [OutdatedEntries(store, access, index) for index in indexes]
-        for each in entries:
-            await each.before_write(gone, come)
+        for index in store.codec_of(access.table).outdated_indexes:
+            await OutdatedEntries(store, access, index).before_write(gone, come)
         await write
-        for each in entries:
-            await each.after_write(gone, come)

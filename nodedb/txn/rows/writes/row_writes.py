@@ -51,11 +51,7 @@ from nodedb.txn.rows.row_batches import (
 from nodedb.txn.rows.row_ids import fetch_rowids, with_rowid, with_rowids
 from nodedb.txn.rows.row_locker import count_holders
 from nodedb.txn.rows.writes.long_writes import ChunkWrites, has_long_values, has_references
-from nodedb.txn.rows.writes.outdated_entries import (
-    OutdatedEntries,
-    require_earlier_fit,
-    write_around,
-)
+from nodedb.txn.rows.writes.outdated_entries import OutdatedEntries, write_around
 from nodedb.txn.rows.writes.overlooked import is_unseen, refuse_overlooked_holders, taken
 from nodedb.txn.rows.writes.row_locks import STRENGTHS, is_settled, lock_holder, lock_present
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
@@ -76,8 +72,7 @@ _NO_MAKERS: Final[dict[int, Any]] = {}
 
 
 def _long_writes(store: RowView, codec: TableCodec) -> ChunkWrites:
-    name_of = partial(_fresh_name, store) if store.manager.may_write_chunks() else None
-    return ChunkWrites(store, codec, name_of)
+    return ChunkWrites(store, codec, partial(_fresh_name, store))
 
 
 async def _fresh_name(store: RowView, _key: bytes, _position: int) -> bytes:
@@ -92,8 +87,6 @@ async def insert(store: RowView, access: TableAccess, rows: Sequence[Row]) -> No
     inserted without a pause.
     """
     codec = store.codec_of(access.table)
-    if access.fits_earlier is not None:
-        require_earlier_fit(store, access, rows)
     store.count_written(access.table, "insert", len(rows))
     makers = dict(access.makers) if access.makers else _NO_MAKERS
     position = codec.rowid_position
@@ -185,7 +178,7 @@ def insert_row(locker: RowLocker, codec: TableCodec, makers: dict[int, Any], row
             # No other transaction knows a fresh row id, so there is nothing to lock or look up.
             clustering = codec.clustering_of(row)
             key = codec.rows.key(clustering)
-            payload = codec.payload_of(row, locker.manager)
+            payload = codec.payload_of(row)
             locker.buffer.put(key, payload, codec.vshard(key, clustering))
             return True
     locker.note_place(codec, row)
@@ -267,7 +260,7 @@ def _insert_from(
                 buffer.note_move(len(undo), key, None)
             payload = encode(row)
             if len(payload) > PLAIN_BYTES_MAX:  # ``payload_of``, without a call for every row.
-                payload = codec.pack(payload, locker.manager)
+                payload = codec.pack(payload)
             vshard = home or (
                 VSHARDS[crc32(key[6:]) % VSHARD_COUNT]
                 if is_plain
@@ -287,7 +280,7 @@ def _put_fresh(
     locker: RowLocker, codec: TableCodec, keys: Sequence[bytes], rows: Sequence[Row]
 ) -> None:
     """Buffer rows under keys that no other transaction can know."""
-    payloads, vshards = codec.payloads_of(rows, locker.manager), codec.vshards_of(keys, rows)
+    payloads, vshards = codec.payloads_of(rows), codec.vshards_of(keys, rows)
     locker.buffer.put_all(keys, payloads, vshards, are_new=True)
 
 
@@ -449,8 +442,6 @@ async def update(
 ) -> None:
     """Replace locked rows, one after the other."""
     codec = store.codec_of(access.table)
-    if access.fits_earlier is not None:
-        require_earlier_fit(store, access, new_rows)
     store.count_written(access.table, "update", len(old_rows))
     makers = dict(access.makers) if access.makers else _NO_MAKERS
     if not has_long_values(codec, new_rows) and not has_references(store, codec, old_rows):
@@ -512,7 +503,7 @@ def update_row(
         key = locker.row_key(codec, clustering)
     vshard = codec.vshard(key, clustering)
     if key == old_key and not codec.indexes:
-        locker.buffer.put(key, codec.payload_of(new, locker.manager), vshard)
+        locker.buffer.put(key, codec.payload_of(new), vshard)
         return True
     change, mark = RowChange(), 0
     if key != old_key:
@@ -524,7 +515,7 @@ def update_row(
         if locker.newest_payload(key) is not None:
             raise taken(locker, codec, key, primary_violation(codec, clustering))
         change.gone.append((old_key, codec.vshard(old_key, old_clustering)))
-    change.come.append((key, codec.payload_of(new, locker.manager), vshard))
+    change.come.append((key, codec.payload_of(new), vshard))
     for index in codec.indexes:
         if index.tokens is not None:
             gone, come = token_changes(index, makers, (old_key, old), (key, new))
