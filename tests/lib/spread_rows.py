@@ -10,7 +10,6 @@ from __future__ import annotations
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
-from cluster import features
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.kv.log_commands import RowWrites
@@ -47,7 +46,6 @@ class SpreadRows:
         self.owners.append(HOME_GROUP)
         self.cluster: Any = SimpleNamespace(
             routing_version=1,
-            cluster_version=features.HOMES.version,
             vshard_groups=self.owners.copy,
             groups={},
             moved=[],

@@ -226,14 +226,13 @@ def test_a_link_whose_pings_wait_behind_other_traffic_is_kept() -> None:
     asyncio.run(main())
 
 
-@pytest.mark.parametrize("reason", ["older relay", "isolated"])
-def test_without_a_relay_the_peer_is_reported_silent(reason: str) -> None:
+def test_without_a_relay_the_peer_is_reported_silent() -> None:
     async def main() -> None:
         one, two = Node(1, **PATIENT), Node(2, **PATIENT)
-        three = Node(3, wire_version_max=11 if reason == "older relay" else 12, **PATIENT)
+        three = Node(3, **PATIENT)
         async with running(one, two, three):
             await connect_all(one, two, three)
-            two.faults.apply(parse_faults(f"cut {'*' if reason == 'isolated' else one.address}"))
+            two.faults.apply(parse_faults("cut *"))
             await eventually(lambda: any(p.silent_seconds > 0.6 for p in one.transport.health()))
             assert via(one, two) == ""
 

@@ -7,7 +7,6 @@ from unittest.mock import AsyncMock, MagicMock
 import msgspec
 import pytest
 
-from cluster import features
 from nodedb.runtime.errors import DamagedValue, ReplicaWithdrawn
 from nodedb.server.member.repair.repairs import MENDED_KEYS_MAX, PATIENCE_SECONDS, Repairs
 from nodedb.server.member.repair.value_calls import ValueCopies
@@ -36,7 +35,7 @@ def test_a_value_is_lost_only_if_the_peers_say_so(count: int, is_sound: bool) ->
     replicator.now.return_value, engine.space().mend.return_value = 0.0, False
     repairs = Repairs(
         replicator=replicator,
-        metadata=MagicMock(cluster=MagicMock(cluster_version=features.REPAIR.version)),
+        metadata=MagicMock(),
         engine=engine,
         snapshots=snapshots,
         liveness=MagicMock(),

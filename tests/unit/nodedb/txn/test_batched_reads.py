@@ -198,11 +198,7 @@ def test_filters_and_first_rows_of_an_index_scan_are_left_to_the_groups(db: Spre
 
 
 @pytest.mark.thorough
-@pytest.mark.parametrize(
-    "version", [features.BATCHED_READS.version - 1, features.BATCHED_READS.version]
-)
-def test_a_transaction_sees_its_own_writes(db: SpreadRows, version: int) -> None:
-    db.cluster.cluster_version = version
+def test_a_transaction_sees_its_own_writes(db: SpreadRows) -> None:
     for text in CHANGES.splitlines():
         db.alone(text)
     kinds = set()
@@ -210,7 +206,7 @@ def test_a_transaction_sees_its_own_writes(db: SpreadRows, version: int) -> None
         query = fill_in(text, 30)
         assert db.spread(query) == db.alone(query), query
         kinds |= set(map(type, db.requests))
-    assert (kinds <= {r.Read, r.Scan, r.Aggregate}) == (version < features.BATCHED_READS.version)
+    assert kinds - {r.Read, r.Scan}
 
 
 @pytest.mark.parametrize("has_written", [False, True])

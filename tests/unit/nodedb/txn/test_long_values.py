@@ -4,15 +4,19 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import sys
+from contextlib import contextmanager
 from random import Random
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from nodedb.derived.fill import stored_rows
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, HEADER_BYTES, PREFIX
 from nodedb.server.member.maintenance.left_storage import defined_indexes
 from nodedb.storage.codecs.long_values import CHUNK_BYTES, CHUNKS_INDEX_ID, LONG_LENGTH, chunk_keys
 from nodedb.txn.rows.store import StatementStore
+from nodedb.txn.rows.writes import long_writes
 from nodedb.txn.rows.writes.long_writes import references_in
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
 from sql.errors import SqlError, TriggeredDataChangeViolation
@@ -21,9 +25,20 @@ from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.txn.test_store import PLAIN, Session, filled
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from nodedb.kv.group import DataGroup
 
 LENGTH = 300_000
+
+
+@contextmanager
+def values_inside() -> Iterator[None]:
+    """Write long values into their rows, where the stores of release 0.1.0 have them."""
+    with pytest.MonkeyPatch.context() as patch:
+        for module in (long_writes, stored_rows):
+            patch.setattr(module, "LONG_LENGTH", sys.maxsize)
+        yield
 
 
 def chunks_of(group: DataGroup) -> set[bytes]:
@@ -87,11 +102,11 @@ def fetched(monkeypatch: pytest.MonkeyPatch) -> list[int]:
 @pytest.mark.slow
 def test_the_answers_are_those_of_values_inside_their_rows() -> None:
     inside, outside = Sessions(), Sessions()
-    inside.node.transactions.may_write_chunks = lambda: False
     expected, user, refused = inside.user(), outside.user(), []
     for text in SCRIPT:
         answer = answer_of(user, text)
-        assert answer == answer_of(expected, text), text
+        with values_inside():
+            assert answer == answer_of(expected, text), text
         refused += answer[:1] if isinstance(answer, tuple) else ()
         chunks_of(outside.node.group)
     assert refused == ["23514", "23505", "23505"]
@@ -227,10 +242,10 @@ def test_a_row_is_followed_to_its_new_key(sessions: Sessions) -> None:
 
 def test_a_value_that_was_written_inside_leaves_with_the_next_change() -> None:
     sessions = Sessions()
-    user, manager = sessions.user(), sessions.node.transactions
-    manager.may_write_chunks = lambda: False
-    user.run(f"CREATE TABLE t AS SELECT 0 AS n, repeat('a', {LENGTH}) AS v")
-    manager.may_write_chunks = lambda: True
+    user = sessions.user()
+    with values_inside():
+        user.run(f"CREATE TABLE t AS SELECT 0 AS n, repeat('a', {LENGTH}) AS v")
+    assert not chunks_of(sessions.node.group)
     user.run("UPDATE t SET n = 1")
     assert chunks_of(sessions.node.group)
     assert user.run("SELECT n, v FROM t") == [(1, "a" * LENGTH)]

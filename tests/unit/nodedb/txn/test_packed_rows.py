@@ -4,25 +4,28 @@ from __future__ import annotations
 
 import json
 import weakref
+from contextlib import contextmanager
 from random import Random
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from cluster import features
 from nodedb.kv.keys import HEADER_BYTES, is_row_key
 from nodedb.storage.codecs import compression, packed_rows
 from nodedb.storage.codecs.long_values import CHUNK_BYTES
 from nodedb.storage.codecs.packed_rows import GROWTH_MAX, PACKED_TAG, packed, plain_bytes, unpacked
 from nodedb.storage.codecs.stamps import stamped, unstamped, xmin_and_serial
 from nodedb.storage.row_codec import encode_stored, row_codec
-from nodedb.txn.manager import TransactionManager
-from nodedb.txn.rows.writes.long_writes import as_archived, references_in
+from nodedb.txn.encoding import table_codec
+from nodedb.txn.rows.writes.long_writes import references_in
 from sql.types.catalog import INT4
 from tests.lib.documents import order_document
 from tests.lib.long_values_script import SCRIPT
 from tests.unit.nodedb.session.session_world import Sessions, User
-from tests.unit.nodedb.txn.test_long_values import answer_of, chunks_of
+from tests.unit.nodedb.txn.test_long_values import answer_of, chunks_of, values_inside
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
 
 DOCUMENT = order_document(50_000)
 TABLE = "CREATE TABLE t (id int PRIMARY KEY, n int, doc jsonb, later int)"
@@ -38,10 +41,12 @@ def only_row(sessions: Sessions) -> bytes:
     return value[HEADER_BYTES:]
 
 
-def older_cluster() -> Sessions:
-    sessions = Sessions()
-    sessions.node.transactions.cluster_version = lambda: features.PACKED_ROWS.version - 1
-    return sessions
+@contextmanager
+def plain_rows() -> Iterator[None]:
+    """Write rows unpacked, as the stores of the releases before 0.6.0 have them."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(table_codec, "packed", lambda plain, _uncompressed: plain)
+        yield
 
 
 @pytest.fixture
@@ -86,12 +91,14 @@ def test_unpacking_gives_the_plain_row_byte_for_byte(value: Any, width: int) -> 
 @pytest.mark.thorough
 def test_the_answers_are_those_of_plain_rows() -> None:
     """The script of values outside their rows runs with values that stay inside."""
-    plain, ours = older_cluster(), Sessions()
-    plain.node.transactions.may_write_chunks = lambda: False
-    ours.node.transactions.may_write_chunks = lambda: False
+    plain, ours = Sessions(), Sessions()
     expected, user = plain.user(), ours.user()
-    for text in SCRIPT:
-        assert answer_of(user, text) == answer_of(expected, text), text
+    with values_inside():
+        for text in SCRIPT:
+            answer = answer_of(user, text)
+            with plain_rows():
+                assert answer == answer_of(expected, text), text
+    assert all(value[HEADER_BYTES] != PACKED_TAG for value in stored_rows(plain).values())
     assert any(value[HEADER_BYTES] == PACKED_TAG for value in stored_rows(ours).values())
 
 
@@ -141,33 +148,15 @@ def test_a_document_takes_a_quarter_of_its_text(user: User) -> None:
         "ALTER TABLE t ALTER n TYPE bigint USING n + 1",
     ],
 )
-@pytest.mark.parametrize(
-    "version", [features.PACKED_ROWS.version - 1, features.PACKED_ROWS.version]
-)
-def test_rows_are_packed_once_all_nodes_can_read_them(text: str, version: int) -> None:
-    sessions = older_cluster()
+def test_plain_rows_are_packed_when_they_are_written_again(text: str) -> None:
+    sessions = Sessions()
     user = sessions.user()
-    user.run(f"{TABLE}; INSERT INTO t VALUES (1, 0, '{DOCUMENT}', 7)")
+    with plain_rows():
+        user.run(f"{TABLE}; INSERT INTO t VALUES (1, 0, '{DOCUMENT}', 7)")
     before = stored_rows(sessions)
-    sessions.node.transactions.cluster_version = lambda: version
     user.run(text)
     for key, value in stored_rows(sessions).items():
-        is_due = version == features.PACKED_ROWS.version and before.get(key) != value
-        assert (value[HEADER_BYTES] == PACKED_TAG) == is_due
-
-
-def values_wait_for_the_version() -> None:
-    sessions = older_cluster()
-    sessions.user().run("CREATE TABLE t AS SELECT repeat('a', 9000) a, repeat('b', 300000) b")
-    row = only_row(sessions)
-    assert as_archived(row) == row, "an older node cannot read the row"
-
-
-def test_no_value_is_compressed_in_an_older_cluster(monkeypatch: pytest.MonkeyPatch) -> None:
-    values_wait_for_the_version()
-    monkeypatch.setattr(TransactionManager, "may_pack_rows", lambda _: True)
-    with pytest.raises(AssertionError, match="an older node cannot read"):
-        values_wait_for_the_version()
+        assert (value[HEADER_BYTES] == PACKED_TAG) == (before.get(key) != value)
 
 
 @pytest.mark.parametrize("storage", ["EXTERNAL", "PLAIN", "MAIN", "EXTENDED"])

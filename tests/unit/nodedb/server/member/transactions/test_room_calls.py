@@ -4,7 +4,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster import features
 from nodedb.kv.replication.log_retention import StoreUse
 from nodedb.server.member.transactions.room_calls import RoomCalls
 from sql.errors import DiskFull
@@ -27,7 +26,7 @@ def test_who_refuses(use, is_refused):
         on_call=handlers.__setitem__,
         ask=lambda node_id, method, question: handlers[method](node_id, 1, question),
     )
-    cluster = SimpleNamespace(cluster_version=features.ROOM_CHECKS.version, machine_of=int)
+    cluster = SimpleNamespace(machine_of=int)
     router = SimpleNamespace(running=node.transactions, coordinator=SimpleNamespace(pause=pause))
     RoomCalls(liveness, SimpleNamespace(cluster=cluster), router).attach()
     asking = router.require_room({1: 50}, is_deletion=False)
