@@ -9,7 +9,6 @@ import psycopg
 
 from tests.lib.cluster_process import READY_SECONDS, query, running_cluster, wait_for
 from tests.lib.node_process import running
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 from tests.lib.servers import default_cluster
 
 if TYPE_CHECKING:
@@ -76,9 +75,7 @@ def test_after_changes_of_the_metadata_leader(tmp_path: Path) -> None:
 
 
 def test_a_table_that_is_made_with_its_rows_is_never_seen_empty(tmp_path: Path) -> None:
-    with running_cluster(
-        tmp_path, 3, "--num-groups", "1", "--gc-ttl-seconds", "600", version=SINGLE_GROUP_VERSION
-    ) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", "1", "--gc-ttl-seconds", "600") as cluster:
         leader = cluster.leader()
         with leader.connect() as session:
             began = time.time_ns()

@@ -7,13 +7,12 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
 import pytest
-from psycopg import errors
 
 from cluster.follower_read import ReadRefusal
 from tests.lib import planted_node
 from tests.lib.archived import Archived
 from tests.lib.cluster_process import PATIENT, query, running_cluster, wait_for
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
+from tests.lib.forwarding import home_leader
 
 pytestmark = [pytest.mark.distribution("auto"), pytest.mark.timeout(300)]
 
@@ -32,13 +31,10 @@ NOW = "SELECT clock_timestamp()::text FROM pg_sleep(0.02)"
 @contextlib.contextmanager
 def braked_cluster(directory, monkeypatch, shape, *canaries):
     planted_node.plant(monkeypatch, planted_node.brakes_long_commits, *canaries)
-    flags = ("--num-groups", "1") if shape == "one group" else ()
-    clause = "" if flags else f"WITH (distribution = '{shape}')"
+    clause = f"WITH (distribution = '{shape}')"
     # The archiver and the backups run in threads over real sockets, and an election would end
     # the commit that is held half applied.
-    with running_cluster(
-        directory, 3, *PATIENT, *flags, version=SINGLE_GROUP_VERSION if flags else 0
-    ) as cluster:
+    with running_cluster(directory, 3, *PATIENT) as cluster:
         query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
         for name in ("small", "big"):
             query(cluster.nodes[0], f"CREATE TABLE {name} (id int PRIMARY KEY, n int) {clause}")
@@ -49,11 +45,8 @@ def braked_cluster(directory, monkeypatch, shape, *canaries):
 
 
 @contextlib.contextmanager
-def amid_commit(cluster, block=None):
-    """Keep an UPDATE of all rows half applied. Yields a pool, and a wait for further steps.
-
-    It is made in the session ``block``, if one is given, where the server cannot try it again.
-    """
+def amid_commit(cluster):
+    """Keep an UPDATE of all rows half applied. Yields a pool, and a wait for further steps."""
     brake = cluster.nodes[0].store.with_name("brake")
     brake.touch()
 
@@ -62,11 +55,7 @@ def amid_commit(cluster, block=None):
         wait_for(lambda: brake.stat().st_size >= until or unless(), SECONDS, "further steps")
 
     with ThreadPoolExecutor(8) as pool:
-        if block is None:
-            update = pool.submit(query, cluster.nodes[0], UPDATE)
-        else:
-            block.execute(f"BEGIN; {UPDATE}")
-            update = pool.submit(block.execute, "COMMIT")
+        update = pool.submit(query, cluster.nodes[0], UPDATE)
         try:
             take_steps()
             yield pool, take_steps
@@ -123,7 +112,7 @@ def sizes_of_commits(lines):
 
 @pytest.mark.parametrize(
     ("shape", "has_journal"),
-    [("home", True), ("hash", True), ("home", False), ("hash", False), ("one group", False)],
+    [("home", True), ("hash", True), ("home", False), ("hash", False)],
 )
 def test_feeds_backups_and_stale_reads(tmp_path, monkeypatch, shape, has_journal):
     """Without a journal at first, the slot and the archived log begin amid the commit."""
@@ -175,52 +164,14 @@ def test_canary_a_timestamp_is_closed_amid_the_chunks(tmp_path, monkeypatch):
             check_stale_reads(cluster, readers, take_steps)
 
 
-def check_the_past(cluster):
-    leader, readers = cluster.leader(), stale_readers(cluster)
-    with amid_commit(cluster):
-        ((moment,),) = query(leader, NOW)
-        query(leader, "SELECT pg_sleep(0.02); UPDATE small SET n = 1")
-    await_commit(readers)
-    past = f"SELECT max(big.n), max(small.n) FROM big, small AS OF SYSTEM TIME '{moment}'"
-    assert [query(node, past) for node in cluster.nodes] == [[(0, 0)]] * 3, "a later commit"
-    assert leader.stop() == 0
-    for node in cluster.running():
-        with pytest.raises(errors.SnapshotTooOld, match="large commit"):
-            query(node, past)
-    ((moment,),) = query(node, NOW)
-    assert query(node, f"{SUMMARY} AS OF SYSTEM TIME '{moment}'") == ALL
-
-
-def test_only_its_leader_reads_a_time_amid_a_staged_commit(tmp_path, monkeypatch):
-    with braked_cluster(tmp_path, monkeypatch, "one group") as cluster:
-        check_the_past(cluster)
-
-
-def test_canary_a_follower_reads_a_time_amid_a_staged_commit(tmp_path, monkeypatch):
-    canary = planted_node.knows_no_gap_times
-    with (
-        braked_cluster(tmp_path, monkeypatch, "one group", canary) as cluster,
-        pytest.raises(AssertionError, match="a later commit"),
-    ):
-        check_the_past(cluster)
-
-
-def test_a_second_group_comes_amid_a_staged_commit(tmp_path, monkeypatch):
-    """The switch ends the commit, and no reader of the new coordination finds its rows."""
-    with braked_cluster(tmp_path, monkeypatch, "one group") as cluster:
-        leader, seen = cluster.leader(), []
-
-        def reads_with_two_groups():
-            with contextlib.suppress(errors.OperationalError):
-                is_switched = "several data groups" in leader.log()
-                seen.append(query(leader, SUMMARY))
-                return is_switched
-            return False
-
-        with pytest.raises(errors.SerializationFailure), amid_commit(cluster, leader.connect()):
-            query(leader, "ALTER GROUP 1 SPLIT")
-            wait_for(reads_with_two_groups, SECONDS, "read with two groups")
-        assert [each for each in seen if each != NONE] == []
-        for node in cluster.nodes:
-            ((moment,),) = query(node, NOW)
-            assert query(node, f"{SUMMARY} AS OF SYSTEM TIME '{moment}'") == NONE
+def test_a_time_amid_a_long_commit_is_read_at_every_node_and_leader(tmp_path, monkeypatch):
+    """The commit was decided before that time, so all of it belongs to the past."""
+    with braked_cluster(tmp_path, monkeypatch, "home") as cluster:
+        leader = home_leader(cluster, "big")
+        with amid_commit(cluster):
+            ((moment,),) = query(leader, NOW)
+            query(leader, "SELECT pg_sleep(0.02); UPDATE small SET n = 1")
+        past = f"SELECT sum(big.n), max(small.n) FROM big, small AS OF SYSTEM TIME '{moment}'"
+        assert [query(node, past) for node in cluster.nodes] == [[(ROWS, 0)]] * 3
+        assert leader.stop() == 0
+        assert [query(node, past) for node in cluster.running()] == [[(ROWS, 0)]] * 2

@@ -12,7 +12,6 @@ import pytest
 from tests.cluster.test_relocation import Transfers, groups, make_accounts, moving
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import running
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -99,7 +98,7 @@ def test_a_bulk_load_is_one_commit_and_too_much_loses_the_slot(
 @pytest.mark.slow
 @pytest.mark.distribution("hash")
 def test_any_node_goes_on_while_the_only_group_is_split(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", "1", version=SINGLE_GROUP_VERSION) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
         make_accounts(cluster.nodes[0])
         query(cluster.nodes[1], CREATE)

@@ -18,7 +18,6 @@ from psycopg.rows import dict_row
 from tests.doctor.practice import url
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 from tests.lib.node_process import NodeProcess, run_to_end
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 from tests.lib.tampering import change_text, opened_engine, remove_text, spoil_text
 
 if TYPE_CHECKING:
@@ -195,8 +194,7 @@ def test_healthy_replicas_never_differ(tmp_path: Path, group_count: int) -> None
     seed = random.randrange(1 << 32)
     print("seed", seed)
     flags = "--num-groups", str(group_count), "--gc-ttl-seconds", "1"
-    version = SINGLE_GROUP_VERSION if group_count == 1 else 0
-    with running_cluster(tmp_path, 3, *flags, version=version) as cluster:
+    with running_cluster(tmp_path, 3, *flags) as cluster:
         for table, options in ("hashed", "WITH (distribution = 'hash')"), ("homed", ""):
             query(
                 cluster.nodes[0],
@@ -207,7 +205,7 @@ def test_healthy_replicas_never_differ(tmp_path: Path, group_count: int) -> None
                 CREATE INDEX ON {table} ((v % 10)) WHERE v > 100""",
             )
         query(cluster.nodes[0], "CREATE TABLE long (v int)")
-        if group_count > 1:  # With a journal, nothing would be staged.
+        if group_count > 1:  # So one case has a journal, and the other has none.
             query(cluster.nodes[0], "SELECT pg_create_logical_replication_slot('s', 'pgoutput')")
         is_over = threading.Event()
 

@@ -12,7 +12,6 @@ import psycopg
 import pytest
 
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -23,13 +22,12 @@ BOUND_SECONDS = 2.0
 RUN_SECONDS = 3.0
 
 
-@pytest.fixture(scope="module", params=["1", "3"], ids=["single-group", "three groups"])
+@pytest.fixture(scope="module", params=["1", "3"], ids=["one group", "three groups"])
 def cluster(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[ClusterProcess]:
     flags = "--fault-injection", "--num-groups", request.param
-    version = SINGLE_GROUP_VERSION if request.param == "1" else 0
-    with running_cluster(tmp_path_factory.mktemp("readers"), 3, *flags, version=version) as cluster:
+    with running_cluster(tmp_path_factory.mktemp("readers"), 3, *flags) as cluster:
         text = "SELECT count(DISTINCT leader_id) FROM [SHOW RAFT GROUPS] WHERE group_id > 0"
         wait_for(
             lambda: query(cluster.nodes[0], text) == [(int(request.param),)], 20, "leader for each"
@@ -40,10 +38,6 @@ def cluster(
 def followers(cluster: ClusterProcess) -> list[NodeProcess]:
     leader = cluster.leader(1)
     return [node for node in cluster.nodes if node is not leader]
-
-
-def all_coordinate(cluster: ClusterProcess) -> bool:
-    return len(query(cluster.nodes[0], "SHOW RAFT GROUPS")) > 2
 
 
 def connect(node: NodeProcess, level: str = "") -> psycopg.Connection[Any]:
@@ -128,7 +122,7 @@ def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
                 counts[place] += 1
 
     seen, readers = [0], followers(cluster)  # Leaders may change meanwhile.
-    name = "nodedb_statements_total" if all_coordinate(cluster) else "nodedb_newest_reads_total"
+    name = "nodedb_statements_total"
     before = [counted(node, name) for node in readers]
     threads = [threading.Thread(target=write)]
     threads += [threading.Thread(target=read, args=(place,)) for place in range(2)]
@@ -235,11 +229,7 @@ def test_a_read_only_block_has_one_timestamp(cluster: ClusterProcess) -> None:
                 lambda: other.execute("SELECT v FROM still").fetchone() == (2,), 10, "the new row"
             )
         assert connection.execute("SELECT v FROM still WHERE id = 1").fetchone() == (1,)
-        if all_coordinate(cluster):
-            connection.execute("LISTEN news")
-        else:
-            with pytest.raises(psycopg.errors.ReadOnlySqlTransaction):
-                connection.execute("LISTEN news")
+        connection.execute("LISTEN news")
         connection.execute("ROLLBACK")
         wait_for(lambda: connection.execute(text).fetchone() == (2,), 10, "the new row")
 

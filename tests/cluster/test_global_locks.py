@@ -12,7 +12,7 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.cluster.test_gateway_statements import Writers
+from tests.cluster.test_writers_and_ddl import Writers
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 
 if TYPE_CHECKING:

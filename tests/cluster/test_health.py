@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from nodedb.storage.files.free_space import TAIL_BYTES_MAX
+from sql.release import RELEASE
 from tests.fault.test_full_disk import MIB
 from tests.lib.cluster_process import (
     ClusterProcess,
@@ -19,7 +20,7 @@ from tests.lib.cluster_process import (
     wait_for,
     wait_until_closed,
 )
-from tests.lib.releases import LAST_COMMITS, unpack
+from tests.lib.releases import RELEASES, unpack
 from tests.lib.small_disk import small_disk
 from tests.lib.watching import SECONDS, alerted, events, fresh_table, metric, shown, waiting
 
@@ -275,14 +276,14 @@ def test_a_leader_whose_disk_is_nearly_full(tmp_path: Path, groups: str) -> None
 
 @pytest.mark.slow
 def test_amid_an_upgrade_older_nodes_are_not_taken_for_dead(tmp_path: Path) -> None:
-    old = unpack(LAST_COMMITS[8], tmp_path / "old")
+    old = unpack(RELEASES[-1], tmp_path / "old")
     with running_cluster(tmp_path, environment=old) as cluster:
         node = cluster.nodes[0]
         assert node.stop() == 0
         node.environment = {}
         node.start()
-        told = "SELECT answers, version IS NULL FROM [SHOW NODE HEALTH] ORDER BY 2"
-        expected = [(True, False), (True, True), (True, True)]
+        told = f"SELECT answers, version = '{RELEASE}' FROM [SHOW NODE HEALTH] ORDER BY 2"
+        expected = [(True, False), (True, False), (True, True)]
         wait_for(lambda: query(node, told) == expected, SECONDS, "answers of all")
         assert alerted(node, "NodedbNodeDown") == []
         assert events(node, "node started") == [f"node {id_of(node)} has started"]

@@ -4,11 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-import psycopg
 import pytest
 
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 from tests.lib.online_load import Load, Statement, check_index, make_table
 
 if TYPE_CHECKING:
@@ -18,13 +16,13 @@ if TYPE_CHECKING:
 
 ROWS = 60_000
 PROGRESS = "SELECT 1 FROM pg_stat_progress_create_index WHERE tuples_done > 0"
+OWNERS = "SELECT DISTINCT group_id FROM [SHOW ROUTING]"
 VALID = "SELECT indisvalid FROM pg_index WHERE indexrelid = to_regclass('t_v')"
 
 
 @pytest.mark.parametrize("count", [1, 3], ids=["one group", "three groups"])
 def test_clients_of_all_nodes_go_on_writing(tmp_path: Path, count: int) -> None:
-    version = SINGLE_GROUP_VERSION if count == 1 else 0
-    with running_cluster(tmp_path, 3, "--num-groups", str(count), version=version) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", str(count)) as cluster:
         if count > 1:
             wait_for(cluster.leads_everywhere, 20, "groups led by all nodes")
         connection = cluster.nodes[1].connect()
@@ -44,10 +42,7 @@ def test_clients_of_all_nodes_go_on_writing(tmp_path: Path, count: int) -> None:
 def test_index_build_finishes_when_leadership_returns_to_the_former_leader(
     tmp_path: Path, count: int
 ) -> None:
-    version = SINGLE_GROUP_VERSION if count == 1 else 0
-    with running_cluster(
-        tmp_path, 3, "--fault-injection", "--num-groups", str(count), version=version
-    ) as cluster:
+    with running_cluster(tmp_path, 3, "--fault-injection", "--num-groups", str(count)) as cluster:
         first = cluster.leader(1)
         make_rows(first)
         second = next(node for node in cluster.nodes if node is not first)
@@ -55,36 +50,29 @@ def test_index_build_finishes_when_leadership_returns_to_the_former_leader(
         build = Statement(second, "CREATE INDEX t_v ON t (v)")
         wait_for(lambda: query(second, PROGRESS), 20, "a build under way")
         hand_over(cluster, second, first)
-        if count == 1:
-            check_resumed(first, build, [first])
-        else:  # Every node coordinates, so the build stays with its client.
-            assert build.end() is None
-            check_built(first)
+        assert build.end() is None
+        check_built(first)
 
 
 @pytest.mark.distribution("hash")
-def test_index_build_resumes_when_the_only_group_is_split(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", "1", version=SINGLE_GROUP_VERSION) as cluster:
+def test_index_build_goes_on_while_the_only_group_is_split(tmp_path: Path) -> None:
+    with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         leader = cluster.leader(1)
         make_rows(leader)
-        # The build stands at the last row until the split ends this block.
-        leader.connect().execute(f"BEGIN; SELECT FROM t WHERE id = {ROWS} FOR UPDATE")
+        holder = leader.connect()  # The build stands at the last row until this block ends.
+        holder.execute(f"BEGIN; SELECT FROM t WHERE id = {ROWS} FOR UPDATE")
         build = Statement(leader, "CREATE INDEX t_v ON t (v)")
         wait_for(lambda: query(leader, PROGRESS), 20, "a build under way")
         query(leader, "ALTER GROUP 1 SPLIT")
-        check_resumed(leader, build, cluster.nodes)
+        wait_for(lambda: len(query(leader, OWNERS)) == 2, 60, "two groups with rows")
+        holder.execute("COMMIT")
+        assert build.end() is None
+        check_built(leader)
 
 
 def make_rows(node: NodeProcess) -> None:
     query(node, "CREATE TABLE t (id int PRIMARY KEY, v int)")
     query(node, f"INSERT INTO t SELECT i, i % 1000 FROM generate_series(1, {ROWS}) i")
-
-
-def check_resumed(node: NodeProcess, build: Statement, children: list[NodeProcess]) -> None:
-    """Check that one of some nodes has ended a build of which its client heard nothing."""
-    assert isinstance(build.end(), psycopg.errors.StatementCompletionUnknown)
-    check_built(node)
-    assert any("resuming CREATE INDEX" in child.log() for child in children)
 
 
 def check_built(node: NodeProcess) -> None:

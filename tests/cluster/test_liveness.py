@@ -1,4 +1,4 @@
-"""A cluster switches to distributed coordination under load; sessions then outlast leaders."""
+"""Every process coordinates its own sessions, which outlast leaders but not a fence."""
 
 from __future__ import annotations
 
@@ -8,48 +8,26 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.fault.test_cluster_change import begin, go_on
-from tests.fault.test_cluster_kill import check
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-
-    from tests.lib.cluster_load import Load
 
 SECONDS = 40
 
 
 @pytest.fixture(scope="module")
-def switched(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[ClusterProcess, Load]]:
-    flags = "--num-groups", "1", "--fault-injection", "--set", "nodedb.distribution=hash"
-    with running_cluster(
-        tmp_path_factory.mktemp("lives"), 3, *flags, version=SINGLE_GROUP_VERSION
-    ) as cluster:
-        load = begin(cluster)
-        try:
-            query(cluster.nodes[1], "ALTER GROUP 1 SPLIT")
-            wait_for(lambda: cluster.logs().count("(epoch ") >= 3, SECONDS, "three epochs")
-            go_on(load)
-        finally:
-            load.stop()
-        yield cluster, load
+def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
+    flags = "--num-groups", "2", "--fault-injection", "--set", "nodedb.distribution=hash"
+    with running_cluster(tmp_path_factory.mktemp("lives"), 3, *flags) as cluster:
+        yield cluster
 
 
 @pytest.fixture
-def cluster(switched: tuple[ClusterProcess, Load]) -> Iterator[ClusterProcess]:
-    yield switched[0]
-    for node in switched[0].nodes:
+def cluster(shared: ClusterProcess) -> Iterator[ClusterProcess]:
+    yield shared
+    for node in shared.nodes:
         node.close_connections()
-
-
-def test_clients_get_no_error_during_the_switch_to_distributed_coordination(
-    switched: tuple[ClusterProcess, Load],
-) -> None:
-    cluster, load = switched
-    check(cluster, load)
-    assert not load.errors
 
 
 def test_table_statistics_sum_the_writes_and_analyzes_of_all_nodes(cluster: ClusterProcess) -> None:

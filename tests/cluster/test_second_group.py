@@ -17,7 +17,6 @@ from tests.cluster.test_relocation import (
 )
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 from tests.lib.node_process import running
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -37,19 +36,15 @@ def pay_and_find(connection: psycopg.Connection, account: int) -> None:
 
 @pytest.mark.distribution("hash")
 def test_only_group_is_split_under_load(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", "1", version=SINGLE_GROUP_VERSION) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
         make_accounts(cluster.nodes[0])
         sessions = [node.connect() for node in cluster.nodes]
         for session in sessions:
             pay_and_find(session, 7)
-        block = cluster.leader(1).connect(autocommit=False)
-        block.execute(PAY, (1000, 3))
         with Transfers(cluster) as transfers:
             wait_for(lambda: transfers.counts["moved"] > 30 or transfers.faults, 20, "transfers")
             query(cluster.nodes[1], "ALTER GROUP 1 SPLIT")
-            with pytest.raises(psycopg.errors.SerializationFailure):
-                block.execute("SELECT 1 FROM account")
             wait_for(
                 lambda: (len(groups(cluster)) == 2 and not moving(cluster)) or transfers.faults,
                 60,

@@ -1,8 +1,7 @@
-"""Every node shows a subscription's error, also where only the leader can read rows."""
+"""Every node shows a subscription's error, wherever its worker runs."""
 
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import running
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 
 TABLE = "CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1)"
 STATE = "SELECT state, error_sqlstate FROM nodedb_internal.subscriptions"
@@ -10,10 +9,10 @@ COUNTED = "SELECT sync_error_count > 0 FROM pg_stat_subscription_stats"
 FAILING = 'nodedb_subscription_failing{database="nodedb",subscription="s"}'
 
 
-def test_the_followers_of_a_single_group_show_the_error(tmp_path, store):
+def test_every_node_shows_the_error(tmp_path, store):
     with (
         running(store) as publisher,
-        running_cluster(tmp_path, 3, "--num-groups", "1", version=SINGLE_GROUP_VERSION) as cluster,
+        running_cluster(tmp_path, 3, "--num-groups", "1") as cluster,
     ):
         first = cluster.nodes[0]
         query(publisher, f"{TABLE}; CREATE PUBLICATION p FOR TABLE t")

@@ -6,7 +6,7 @@ import contextlib
 import os
 import signal
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 import psycopg
 import pytest
@@ -17,7 +17,6 @@ from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wa
 from tests.lib.damaged_files import PAGE_BYTES, data_file, make_lead, takes_lead
 from tests.lib.flipped_bits import flip_in_store
 from tests.lib.node_process import NodeFailed, NodeProcess, running
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -25,7 +24,6 @@ if TYPE_CHECKING:
 
 SECONDS = 60.0
 ROWS = 300
-SHAPES = {"distributed": (), "single-group": ("--num-groups", "1")}
 STATEMENTS = (
     "SELECT note FROM {table} WHERE id = {key}",
     "SELECT max(note) FROM {table} WHERE id BETWEEN {key} AND {key} + 0",
@@ -34,15 +32,9 @@ STATEMENTS = (
 )
 
 
-@pytest.fixture(scope="module", params=SHAPES)
-def cluster(request: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
-    with running_cluster(
-        tmp_path_factory.mktemp("repairs"),
-        3,
-        "--fault-injection",
-        *SHAPES[request.param],
-        version=SINGLE_GROUP_VERSION if SHAPES[request.param] else 0,
-    ) as cluster:
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
+    with running_cluster(tmp_path_factory.mktemp("repairs"), 3, "--fault-injection") as cluster:
         make_lead(cluster, cluster.nodes[0])
         yield cluster
 
@@ -257,7 +249,7 @@ def test_a_member_rebuilds_a_damaged_data_file(cluster: ClusterProcess) -> None:
     before = node.log_path.read_text()
     zero_page_with(node.store, note("paged", 100))
     assert_whole(cluster.nodes[1], "paged")
-    with contextlib.suppress(psycopg.Error):  # With one group, that node has read its own replica.
+    with contextlib.suppress(psycopg.Error):  # That node may have read its own replica.
         assert_whole(node, "paged")
 
     def has_rebuilt() -> bool:

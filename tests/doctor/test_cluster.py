@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from cluster.transport.config import WIRE_VERSION
 from tests.doctor.practice import (
     OF_THE_MACHINE,
     Doctor,
@@ -21,8 +22,7 @@ from tests.doctor.practice import (
 )
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 from tests.lib.node_process import running
-from tests.lib.releases import LAST_COMMITS, unpack
-from tests.upgrade.test_rolling import VERSION
+from tests.lib.releases import LAST_COMMITS, RELEASES, unpack
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -229,25 +229,31 @@ def test_a_frozen_process_of_a_node(store: Path, doctor: Doctor) -> None:
         assert doctor.checks() == {"not-running"}
 
 
+def test_a_release_that_lacks_views_that_doctor_reads(tmp_path: Path, doctor: Doctor) -> None:
+    old = unpack(LAST_COMMITS[8], tmp_path / "old")
+    with running_cluster(tmp_path, environment=old) as cluster:
+        is_well(doctor.at("--url", url(cluster.nodes[0])), set())
+        assert "node_health" in str(doctor.report()["not_looked_at"])
+
+
 @causes("mixed-releases", "version-not-raised")
 def test_amid_an_upgrade_and_after_it(tmp_path: Path, doctor: Doctor) -> None:
-    old = unpack(LAST_COMMITS[8], tmp_path / "old")  # It lacks views that doctor reads.
-    with running_cluster(tmp_path, environment=old) as cluster:
+    with running_cluster(tmp_path, environment=unpack(RELEASES[-1], tmp_path / "old")) as cluster:
         first = cluster.nodes[0]
-        is_well(doctor.at("--url", url(first)), set())
-        assert "node_health" in str(doctor.report()["not_looked_at"])
         for node in cluster.nodes:
             assert node.stop() == 0
             node.environment = {}
             node.start()
             if node is first:
                 finding = doctor.at("--url", url(first)).names(
-                    "mixed-releases", "(version 8) on nodes"
+                    "mixed-releases", f"(version {WIRE_VERSION - 1}) on nodes"
                 )
                 assert "version-not-raised" not in doctor.checks()
                 assert "restart" in shell(finding["command"])
         doctor.misses("mixed-releases")
-        doctor.remedies(doctor.names("version-not-raised", f"all nodes know version {VERSION}"))
+        doctor.remedies(
+            doctor.names("version-not-raised", f"all nodes know version {WIRE_VERSION}")
+        )
 
 
 @causes("small-table-hashed")

@@ -19,7 +19,6 @@ from nodedb.cli.backup.restore_staged import Restore
 from tests.e2e.test_ddl_dump import dump
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -184,7 +183,7 @@ def test_one_node_to_three_and_back_under_load(
     source: NodeProcess, backup: Path, tmp_path: Path, groups: str
 ) -> None:
     """By way of a node that does not lead; the rows of the cluster are in several data groups."""
-    with running_cluster(tmp_path, 3, "--num-groups", groups) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", "3") as cluster:
         leader = cluster.leader()
         follower = next(node for node in cluster.nodes if node is not leader)
         restore(follower, backup)
@@ -331,13 +330,10 @@ def test_a_node_is_killed_during_backup_and_restore(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("groups", ["1", "3"])
-def test_a_backup_outlasts_its_leader(tmp_path: Path, groups: str) -> None:
-    """With one group the leader runs it, so it begins again; with several, its own node does."""
+def test_a_backup_outlasts_its_leader(tmp_path: Path) -> None:
     target = tmp_path / "backup"
     unfinished = tmp_path / "backup.incomplete" / "rows"
-    version = SINGLE_GROUP_VERSION if groups == "1" else 0
-    with running_cluster(tmp_path, 3, "--num-groups", groups, version=version) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", "3") as cluster:
         leader = cluster.leader()
         follower = next(node for node in cluster.nodes if node is not leader)
         for number in range(5):
@@ -361,7 +357,6 @@ def test_a_backup_outlasts_its_leader(tmp_path: Path, groups: str) -> None:
         else:
             pytest.fail("no backup could be stopped before its end")
         assert command.returncode == 0, complaint
-        assert "beginning again" in complaint or groups != "1"
         assert "5 tables, 100,000 rows" in said
     assert BackupReader(target).faults() == []
 

@@ -19,7 +19,6 @@ from tests.fault.test_cluster_change import begin, describe, go_on
 from tests.fault.test_cluster_kill import check
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
 from tests.lib.node_process import NodeFailed
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -168,20 +167,17 @@ def test_vshard_move_finishes_despite_a_crash_at_each_step(cluster: ClusterProce
     check(cluster, load)
 
 
-@pytest.mark.parametrize("step", ["second_group/begin", "second_group/end"])
 @pytest.mark.distribution("hash")
-def test_split_of_the_only_group_finishes_despite_crashes(tmp_path: Path, step: str) -> None:
+def test_split_of_the_only_group_finishes_despite_crashes(tmp_path: Path) -> None:
     """The test asks for the split again if a crash has lost the request."""
-    with running_cluster(
-        tmp_path, 3, "--num-groups", "1", "--fault-injection", version=SINGLE_GROUP_VERSION
-    ) as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", "1", "--fault-injection") as cluster:
         load = begin(cluster)
         began = time.monotonic()
         try:
             with Mortals(cluster) as mortals:
-                mortals.doom(step)
+                mortals.doom("relocation/decided")
                 wait_for(lambda: is_split(cluster), OPERATION_SECONDS, "two groups with rows")
-                wait_for(lambda: len(mortals.deaths) == 3, OPERATION_SECONDS, "three deaths")
+                wait_for(lambda: mortals.deaths, OPERATION_SECONDS, "a death")
                 go_on(load)
         finally:
             load.stop()

@@ -213,7 +213,8 @@ def running_cluster(
 ) -> Iterator[ClusterProcess]:
     """Run a cluster for the length of a block; prints its logs if the block fails.
 
-    With a ``version``, today's code founds the cluster at that older cluster version.
+    With a ``version``, today's code founds the cluster at that cluster version. Members serve only
+    at the last release's and at today's.
     """
     cluster = ClusterProcess(directory, size, *flags)
     if version:

@@ -96,11 +96,6 @@ def closes_above_intents():
     _replace("server.member.reads.follower_reads", "FollowerReads._bounds", lambda _: lambda *_: ())
 
 
-def knows_no_gap_times():
-    """PROTOCOL rule 122."""
-    _replace("txn.snapshots.timestamp_gaps", "GapTimes.end_around", lambda _: lambda *_: 0)
-
-
 def plans_functions_for_the_newest_catalog():
     """PROTOCOL rule 101."""
     _replace("session.programs.nested", "sharing", lambda _: lambda *_: contextlib.nullcontext())

@@ -4,7 +4,7 @@
 . "$REPOSITORY/tests/manual/three_nodes.sh"
 
 mkdir -p old/bin
-git -C "$REPOSITORY" archive 04c3864 nodedb sql cluster | tar -x -C old || return
+git -C "$REPOSITORY" archive 8d9495ce nodedb sql cluster | tar -x -C old || return
 printf '#!/bin/sh\nPYTHONPATH=%s/old exec %s -m nodedb "$@"\n' "$PWD" "$PYTHON" >old/bin/nodedb
 chmod +x old/bin/nodedb
 NEW_PATH=$PATH OLD_PATH=$PWD/old/bin:$PATH

@@ -1,4 +1,4 @@
-"""Listeners hear all commits in order while the protocol changes, and while its leader dies."""
+"""Listeners hear all commits in order while the version is raised, and while a leader dies."""
 
 from __future__ import annotations
 
@@ -10,9 +10,8 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from cluster import features
+from cluster.transport.config import WIRE_VERSION
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
-from tests.lib.repository import ROOT
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -24,20 +23,12 @@ TURN = (
     "WITH next AS (UPDATE turn SET n = n + 1 RETURNING n)"
     " SELECT pg_notify('turns', n::text) FROM next"
 )
-# Only the version with which the cluster begins is older: the nodes can go on to the next.
-BEGIN_OLDER = f"""
-from nodedb.server.node import bootstrap
-bump = bootstrap.ClusterVersionBump
-bootstrap.ClusterVersionBump = lambda before, _: bump(before, {features.HOMES.version})
-"""
 
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
-    directory = tmp_path_factory.mktemp("protocols")
-    (directory / "sitecustomize.py").write_text(BEGIN_OLDER)
-    environment = {"PYTHONPATH": f"{directory}:{ROOT}"}
-    with running_cluster(directory, 3, "--num-groups", "3", environment=environment) as cluster:
+    directory = tmp_path_factory.mktemp("listeners")
+    with running_cluster(directory, 3, "--num-groups", "3", version=WIRE_VERSION - 1) as cluster:
         query(cluster.nodes[0], "CREATE TABLE turn (id int PRIMARY KEY, n int)")
         query(cluster.nodes[0], "INSERT INTO turn VALUES (1, 0)")
         yield cluster
@@ -90,11 +81,11 @@ def hear(listener: psycopg.Connection, turns: range) -> None:
 
 def test_no_commit_is_missed_when_the_cluster_version_is_raised(cluster: ClusterProcess) -> None:
     first = cluster.nodes[0]
-    assert dict(query(first, "SHOW CLUSTER"))["cluster_version"] == str(features.HOMES.version)
+    assert dict(query(first, "SHOW CLUSTER"))["cluster_version"] == str(WIRE_VERSION - 1)
     listeners = listen(cluster.nodes)
     with sending(cluster.nodes, psycopg.errors.SerializationFailure):
         go_on(first)
-        query(first, f"ALTER CLUSTER SET version = {features.LOGGED_NOTIFICATIONS.version}")
+        query(first, f"ALTER CLUSTER SET version = {WIRE_VERSION}")
         go_on(first)
     for listener in listeners:
         hear(listener, range(1, turn_at(first) + 1))
@@ -103,7 +94,6 @@ def test_no_commit_is_missed_when_the_cluster_version_is_raised(cluster: Cluster
 
 
 def test_listeners_outlast_the_death_of_the_metadata_leader(cluster: ClusterProcess) -> None:
-    query(cluster.nodes[0], f"ALTER CLUSTER SET version = {features.LOGGED_NOTIFICATIONS.version}")
     leader = cluster.leader(0)
     others = [node for node in cluster.nodes if node is not leader]
     listeners, first = listen(others), turn_at(leader) + 1

@@ -1,7 +1,4 @@
-"""Gateway transactions under central coordination, and the statements that block them.
-
-That is how a cluster works until its version is raised to 9.
-"""
+"""Single statements at all nodes, beside table locks, DDL and TRUNCATE."""
 
 from __future__ import annotations
 
@@ -11,9 +8,7 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.cluster.test_follower_reads import counted
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
-from tests.lib.older_clusters import CENTRAL_VERSION
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -26,16 +21,9 @@ ROWS = 60
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
-    directory = tmp_path_factory.mktemp("gateway_transactions")
-    with running_cluster(directory, 3, "--num-groups", "3", version=CENTRAL_VERSION) as cluster:
-        assert dict(query(cluster.nodes[0], "SHOW CLUSTER"))["cluster_version"] == "8"
+    directory = tmp_path_factory.mktemp("writers")
+    with running_cluster(directory, 3, "--num-groups", "3") as cluster:
         yield cluster
-
-
-def gateways_of(cluster: ClusterProcess) -> list[NodeProcess]:
-    """Return the nodes that do not coordinate."""
-    leader = cluster.leader()
-    return [node for node in cluster.nodes if node is not leader]
 
 
 class Writers:
@@ -80,30 +68,6 @@ class Writers:
         for thread in self._threads:
             thread.join()
         assert not self.errors
-
-
-def test_rows_are_written_where_the_client_is(cluster: ClusterProcess) -> None:
-    query(cluster.nodes[0], "CREATE TABLE stock (id int PRIMARY KEY, n int, CHECK (n < 100))")
-    query(cluster.nodes[0], f"INSERT INTO stock SELECT i, 0 FROM generate_series(1, {ROWS}) i")
-    for node in gateways_of(cluster):
-        before = counted(node, "nodedb_guest_writes_total")
-        with psycopg.connect(node.dsn(), autocommit=True) as connection:
-            for number in range(1, ROWS + 1):
-                text = "UPDATE stock SET n = n + 1 WHERE id = %s RETURNING n"
-                row = connection.execute(text, [number]).fetchone()
-                assert (
-                    row == connection.execute(f"SELECT n FROM stock WHERE id = {number}").fetchone()
-                )
-            connection.execute("DELETE FROM stock WHERE id = 1")
-            connection.execute("INSERT INTO stock VALUES (1, 50)")
-            with pytest.raises(psycopg.errors.UniqueViolation, match="stock_pkey"):
-                connection.execute("INSERT INTO stock VALUES (2, 0)")
-            with pytest.raises(psycopg.errors.CheckViolation):
-                connection.execute("UPDATE stock SET n = 100 WHERE id = 3")
-            assert connection.execute("UPDATE stock SET n = 0 WHERE id = 0").rowcount == 0
-        assert counted(node, "nodedb_guest_writes_total") >= before + ROWS
-    total = "SELECT sum(n), count(*) FROM stock"
-    assert all(query(node, total) == [(2 * ROWS - 2 + 50, ROWS)] for node in cluster.nodes)
 
 
 def test_a_locked_table_stays_as_it_is(cluster: ClusterProcess) -> None:
@@ -161,12 +125,12 @@ def test_read_concurrent_with_truncate_sees_all_rows_or_none(cluster: ClusterPro
         except psycopg.Error as error:
             errors.append(f"{error.sqlstate} {error}")
 
-    threads = [threading.Thread(target=read, args=(node,)) for node in gateways_of(cluster)]
+    threads = [threading.Thread(target=read, args=(node,)) for node in cluster.nodes[1:]]
     for thread in threads:
         thread.start()
     for _ in range(6):
-        query(cluster.leader(), fill)
-        query(cluster.leader(), "TRUNCATE page")
+        query(cluster.nodes[0], fill)
+        query(cluster.nodes[0], "TRUNCATE page")
     stop.set()
     for thread in threads:
         thread.join()
