@@ -36,6 +36,8 @@ class Load:
         self.unknown: set[int] = set()
         self.errors: Counter[str] = Counter()
         self.surprises: list[str] = []
+        self.failed_blocks: list[str] = []
+        """The errors of writers' blocks whose BEGIN had been answered."""
         self.acknowledged_at: list[float] = []
         """Monotonic times of acknowledged writes, in order."""
         self.read_count = 0
@@ -112,16 +114,19 @@ class Load:
     def _write_one(self, connection: psycopg.Connection) -> bool:
         """Insert one id in an explicit block; False when the connection is gone."""
         number = self._take_id()
-        is_committing = False
+        has_begun = is_committing = False
         began = time.monotonic()
         try:
             connection.execute("BEGIN")
+            has_begun = True
             connection.execute("INSERT INTO load VALUES (%s, 0)", [number])
             connection.execute("UPDATE load SET n = n + 1 WHERE id = %s", [number])
             is_committing = True
             connection.execute("COMMIT")
         except psycopg.Error as error:
             is_lost = self._note(error, in_block=True)
+            if has_begun:
+                self.failed_blocks.append(f"{error.sqlstate}: {error}")
             if is_committing and (is_lost or error.sqlstate == "40003"):
                 with self._lock:
                     self.unknown.add(number)

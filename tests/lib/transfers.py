@@ -21,23 +21,29 @@ def open_accounts(node: NodeProcess) -> None:
     query(node, f"INSERT INTO account SELECT generate_series(0, {ACCOUNTS}), 0")
 
 
+def transfer(client: psycopg.Connection) -> int:
+    """Have an account pay to the next one; returns the number of the receipt."""
+    number = next(_NUMBERS)
+    payer = number % ACCOUNTS
+    book = "UPDATE account SET balance = balance + %s WHERE id = %s"
+    with client.transaction():
+        client.execute(book, [-1, payer])
+        client.execute(book, [1, payer + 1])
+        client.execute("INSERT INTO receipt VALUES (%s, %s)", [number, payer])
+    return number
+
+
 def kill_amid_transfers(node: NodeProcess) -> set[int]:
     """Have accounts pay to the next one, then kill the node; returns what was acknowledged."""
     acknowledged: set[int] = set()
-    book = "UPDATE account SET balance = balance + %s WHERE id = %s"
 
     def work() -> None:
         with (
             contextlib.suppress(psycopg.OperationalError),
             psycopg.connect(node.dsn(), prepare_threshold=0) as client,
         ):
-            for number in _NUMBERS:
-                payer = number % ACCOUNTS
-                client.execute(book, [-1, payer])
-                client.execute(book, [1, payer + 1])
-                client.execute("INSERT INTO receipt VALUES (%s, %s)", [number, payer])
-                client.commit()
-                acknowledged.add(number)
+            while True:
+                acknowledged.add(transfer(client))
 
     with ThreadPoolExecutor(CLIENTS) as pool:
         clients = [pool.submit(work) for _ in range(CLIENTS)]

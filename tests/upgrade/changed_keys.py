@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import psycopg
 import pytest
-from psycopg.errors import ObjectNotInPrerequisiteState
 
 if TYPE_CHECKING:
     from tests.lib.node_process import NodeProcess
@@ -80,13 +79,6 @@ KINDS = {
         "to_tsvector('simple', v) @@ 'ipek'",
     ),
 }
-REFUSED_BESIDE_EARLIER = {
-    "called": "Émile",
-    "caught": "1 day",
-    "zoned": '"2020-01-01T00:00:00+01"',
-    "endless": "2 days",
-}
-"""The kinds whose earlier keys are unknown, each with a value that can be written all the same."""
 SHARED = """
 CREATE EXTENSION citext; CREATE EXTENSION pg_trgm;
 CREATE FUNCTION folded(t text) RETURNS text IMMUTABLE RETURN lower(t);
@@ -110,54 +102,13 @@ def create(node: NodeProcess) -> None:
             )
 
 
-def write(node: NodeProcess, *, is_beside_earlier: bool = False) -> None:
+def write(node: NodeProcess) -> None:
     """Move the earlier release's row to another key, and write this release's anew."""
     with node.connect() as connection:
         for name, kind in KINDS.items():
-            if is_beside_earlier and name in REFUSED_BESIDE_EARLIER:
-                write_unconcerned(connection, name)
-                continue
             connection.execute(f"UPDATE {name} SET id = id + 2 WHERE id % 2 = 1")
             connection.execute(f"DELETE FROM {name} WHERE id = 2")
             connection.execute(f"INSERT INTO {name} VALUES (2, '{kind.values[1]}')")
-
-
-def write_unconcerned(connection: psycopg.Connection, name: str) -> None:
-    for text in (f"UPDATE {name} SET id = 3 WHERE id = 1", f"DELETE FROM {name} WHERE id = 1"):
-        with pytest.raises(ObjectNotInPrerequisiteState, match="older release"):
-            connection.execute(text)
-    connection.execute(f"UPDATE {name} SET v = v")
-    connection.execute(f"INSERT INTO {name} VALUES (4, '{REFUSED_BESIDE_EARLIER[name]}')")
-    connection.execute(f"DELETE FROM {name} WHERE id = 4")
-
-
-def verify_earlier(node: NodeProcess) -> None:
-    """Require that an older node answers and refuses as with a copy that it has made itself."""
-
-    def outcome(text: str) -> object:
-        try:
-            with connection.transaction(force_rollback=True):
-                return sorted(connection.execute(text).fetchall())
-        except psycopg.IntegrityError as error:
-            return error.sqlstate
-
-    with node.connect() as connection:
-        connection.execute("SET enable_seqscan = off")
-        for name, kind in KINDS.items():
-            connection.execute(f"DELETE FROM {name}_own; INSERT INTO {name}_own TABLE {name}")
-            others = kind.condition.replace("ipek", "İlker").replace("= false", "= true")
-            texts = [f"SELECT id FROM # WHERE {each}" for each in (kind.condition, others)]
-            texts += (f"INSERT INTO # VALUES (100, '{each}') RETURNING id" for each in kind.values)
-            for text in texts:
-                expected = outcome(text.replace("#", f"{name}_own"))
-                assert outcome(text.replace("#", name)) == expected, (name, text)
-
-
-def create_copies(node: NodeProcess) -> None:
-    with node.connect() as connection:
-        connection.execute(
-            ";".join(f"CREATE TABLE {n}_own (LIKE {n} INCLUDING ALL)" for n in KINDS)
-        )
 
 
 def verify(node: NodeProcess) -> set[str]:

@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
 import psycopg
 import pytest
 
 from tests.cluster.test_check import check, findings
-from tests.fault.test_cluster_change import READY_SECONDS, is_ready
+from tests.fault.test_cluster_change import READY_SECONDS
 from tests.lib.cluster_process import query, running_cluster, wait_for
-from tests.lib.releases import RELEASES, unpack
+from tests.lib.releases import RELEASES
+from tests.lib.upgrading import start_all, upgrade, upgrade_all
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from tests.lib.node_process import NodeProcess
 
+pytestmark = [pytest.mark.slow, pytest.mark.distribution("auto")]
 WORK = """
     CREATE TABLE t{0} (id serial PRIMARY KEY, name text UNIQUE, v numeric CHECK (v > 0));
     CREATE INDEX ON t{0} (lower(name), v) WHERE v > 5;
@@ -37,18 +40,31 @@ def has_worked(node: NodeProcess, name: str) -> bool:
     return True
 
 
-@pytest.mark.slow
-@pytest.mark.distribution("auto")
-@pytest.mark.parametrize("release", RELEASES)
-def test_a_rolling_upgrade_leaves_no_finding(tmp_path: Path, release: str) -> None:
-    old = unpack(release, tmp_path / "old")
+def work_at(nodes: list[NodeProcess], step: int) -> None:
+    for place, node in enumerate(nodes):
+        wait_for(partial(has_worked, node, f"{step}_{place}"), READY_SECONDS, "a commit")
+
+
+def test_a_rolling_upgrade_leaves_no_finding(tmp_path: Path, release) -> None:
+    old = release(RELEASES[-1])
     with running_cluster(tmp_path, 3, "--num-groups", "3", environment=old) as cluster:
-        for step, upgraded in enumerate(cluster.nodes):
-            for place, node in enumerate(cluster.nodes):
-                name = f"{step}_{place}"
-                wait_for(lambda n=node, name=name: has_worked(n, name), READY_SECONDS, "a commit")
-            assert upgraded.stop() == 0
-            upgraded.environment = {}
-            upgraded.start()
-            wait_for(lambda node=upgraded: is_ready(node), READY_SECONDS, "a ready node")
+        for step, node in enumerate(cluster.nodes):
+            work_at(cluster.nodes, step)
+            upgrade(node)
         assert findings(check(cluster.nodes[0], "WAIT")) == []
+
+
+@pytest.mark.parametrize("commit", RELEASES[:-1])
+def test_a_node_that_catches_up_after_the_change_over_leaves_no_finding(
+    tmp_path: Path, release, commit: str
+) -> None:
+    """This release applies entries there which the others have applied with the earlier one."""
+    with running_cluster(tmp_path, 3, "--num-groups", "3", environment=release(commit)) as cluster:
+        behind, *others = cluster.nodes
+        work_at(cluster.nodes, 0)
+        behind.kill()
+        work_at(others, 1)
+        upgrade_all(others)
+        start_all([behind])
+        work_at(cluster.nodes, 2)
+        assert findings(check(behind, "WAIT")) == []

@@ -7,7 +7,7 @@ from cluster import features
 from tests.fault.test_cluster_change import READY_SECONDS, is_ready
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.releases import unpack
-from tests.upgrade.test_slots import upgrade
+from tests.lib.upgrading import upgrade
 
 SHOW = "SELECT ctid::text FROM t WHERE id = 9"
 PURGE = "DELETE FROM t WHERE ctid IN (SELECT ctid FROM t WHERE id < 9 LIMIT 1) RETURNING 1"

@@ -1,12 +1,12 @@
-"""Sessions keep their state between gateways and upstreams of 267f1499 and of this release."""
+"""Sessions keep their state between gateways and upstreams of the last release and of this one."""
 
 import pytest
 
 from tests.lib.cluster_process import READY_SECONDS, query, running_cluster, wait_for
 from tests.lib.forwarding import is_forwarded, roles
-from tests.lib.releases import unpack
+from tests.lib.releases import RELEASES
 from tests.lib.servers import has_spread
-from tests.upgrade.test_slots import upgrade
+from tests.lib.upgrading import upgrade
 
 
 def check_session(gateway):
@@ -28,8 +28,8 @@ def check_session(gateway):
 @pytest.mark.slow
 @pytest.mark.timeout(400)
 @pytest.mark.distribution("auto")
-def test_either_side_may_be_the_older(tmp_path):
-    with running_cluster(tmp_path, 3, environment=unpack("267f1499", tmp_path / "old")) as cluster:
+def test_either_side_may_be_the_older(tmp_path, release):
+    with running_cluster(tmp_path, 3, environment=release(RELEASES[-1])) as cluster:
         wait_for(lambda: has_spread(cluster), READY_SECONDS, "rows led by every node")
         new, old, _ = cluster.nodes
         query(old, "CREATE SEQUENCE s CACHE 10; CREATE SEQUENCE other")

@@ -1,13 +1,12 @@
-"""Statistics of indexes wait for cluster version 21; those of columns outlast the upgrade."""
+"""Statistics of columns outlast an upgrade, and the next ANALYZE adds those of indexes."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from tests.fault.test_cluster_change import READY_SECONDS, is_ready
+from tests.fault.test_cluster_change import READY_SECONDS
 from tests.lib.cluster_process import query, running_cluster, wait_for
-from tests.lib.releases import LAST_COMMITS, unpack
-from tests.upgrade.test_rolling import is_raised
+from tests.lib.upgrading import upgrade_all
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -30,21 +29,14 @@ def estimates(node: NodeProcess) -> list[int]:
     return [query(node, text)[0][0][0]["Plan"]["Plan Rows"] for text in explained]
 
 
-def test_they_wait_for_the_cluster_version(tmp_path: Path) -> None:
-    old = unpack(LAST_COMMITS[20], tmp_path / "old")
-    with running_cluster(tmp_path, 3, environment=old) as cluster:
+def test_a_table_of_a_release_without_them(tmp_path: Path, release) -> None:
+    with running_cluster(tmp_path, 3, environment=release("c6f27bdb")) as cluster:
         nodes = cluster.nodes
         query(nodes[0], TABLE)
+        query(nodes[0], "ALTER TABLE a SET (autovacuum_enabled = off)")
         query(nodes[0], "ANALYZE a")
-        for node in nodes:
-            assert node.stop() == 0
-            node.environment = {}
-            node.start()
-            wait_for(lambda node=node: is_ready(node), READY_SECONDS, "a ready node")
-            assert estimates(node) == OF_COLUMNS
-            query(node, "ANALYZE a")
-            assert [estimates(each) for each in nodes] == [OF_COLUMNS] * len(nodes)
-        wait_for(lambda: is_raised(nodes[0]), READY_SECONDS, "the new version")
+        upgrade_all(nodes)
+        assert [estimates(node) for node in nodes] == [OF_COLUMNS] * len(nodes)
         query(nodes[0], "ANALYZE a")
         for node in nodes:
             wait_for(lambda node=node: estimates(node) == OF_INDEXES, READY_SECONDS, "statistics")

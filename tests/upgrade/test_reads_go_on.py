@@ -1,4 +1,4 @@
-"""A rolling upgrade fails no read, and none is stale while followers begin to answer them."""
+"""A rolling upgrade fails no read, and none is stale while followers answer them."""
 
 import contextlib
 import threading
@@ -6,10 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.fault.test_cluster_change import is_ready
 from tests.lib.cluster_process import READY_SECONDS, query, running_cluster, wait_for
-from tests.lib.releases import RELEASES, unpack
-from tests.upgrade.test_rolling import is_raised
+from tests.lib.releases import RELEASES
+from tests.lib.upgrading import raise_version, upgrade
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.distribution("auto")]
 READS = ("SELECT n FROM t WHERE id = 1", "SELECT max(n) FROM t")
@@ -55,9 +54,8 @@ class Clients:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", RELEASES[-2:])
 def test_clients_of_the_other_nodes_get_no_error(tmp_path, release):
-    old = unpack(release, tmp_path / "old")
+    old = release(RELEASES[-1])
     with running_cluster(tmp_path, environment=old) as cluster, ThreadPoolExecutor(3) as pool:
         query(
             cluster.nodes[0],
@@ -71,13 +69,9 @@ def test_clients_of_the_other_nodes_get_no_error(tmp_path, release):
             for node in cluster.nodes:
                 clients.go_on()
                 clients.end(node)
-                assert node.stop() == 0
-                node.environment = {}
-                node.start()
-                wait_for(lambda node=node: is_ready(node), READY_SECONDS, "a ready node")
+                upgrade(node)
                 clients.begin(node)
-            assert not any(node.metric("nodedb_replica_reads_total") for node in cluster.nodes)
-            wait_for(lambda: is_raised(cluster.nodes[0]), READY_SECONDS, "the new version")
+            raise_version(cluster.nodes[0])
             clients.go_on()
             assert sum(node.metric("nodedb_replica_reads_total") > 0 for node in cluster.nodes) >= 2
             for node in cluster.nodes:

@@ -8,8 +8,8 @@ import pytest
 
 from tests.doctor.practice import url
 from tests.lib.cluster_process import query, wait_for
-from tests.lib.releases import unpack
-from tests.upgrade.test_changed_keys import OUTDATED, finish, nodes_of, restart, wait_until_clean
+from tests.lib.upgrading import upgrade_all
+from tests.upgrade.test_changed_keys import OUTDATED, nodes_of, wait_until_clean
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
 KEY = "CREATE OR REPLACE FUNCTION k(n int) RETURNS int IMMUTABLE LANGUAGE sql AS "
@@ -19,16 +19,14 @@ FILLING = "SELECT 1 FROM pg_stat_progress_create_index WHERE tuples_done BETWEEN
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_renewal_gives_way_to_ddl_at_every_node(tmp_path, tmp_path_factory, size: int) -> None:
-    with nodes_of(tmp_path, unpack("4457c64", tmp_path_factory.mktemp("old")), size) as nodes:
+def test_renewal_gives_way_to_ddl_at_every_node(tmp_path, release, size: int) -> None:
+    with nodes_of(tmp_path, release("4457c64"), size) as nodes:
         query(
             nodes[0],
             f"""{KEY} 'SELECT n'; CREATE TABLE t AS SELECT generate_series(1, 10000) v;
             CREATE UNIQUE INDEX by_key ON t (k(v)); {KEY} 'SELECT n FROM pg_sleep(0.003)'""",
         )
-        for node in nodes:
-            restart(node, {})
-        finish(nodes)
+        upgrade_all(nodes)
         for node in nodes:
             wait_for(lambda: any(query(each, FILLING) for each in nodes), 120, "a rebuild")
             query(node, f"ALTER TABLE t ADD c{node.port} int")
@@ -38,16 +36,14 @@ def test_renewal_gives_way_to_ddl_at_every_node(tmp_path, tmp_path_factory, size
 
 
 @pytest.mark.parametrize("size", [1, 3])
-def test_renewal_keeps_no_database_in_use(tmp_path, tmp_path_factory, size: int) -> None:
-    with nodes_of(tmp_path, unpack("4457c64", tmp_path_factory.mktemp("old")), size) as nodes:
+def test_renewal_keeps_no_database_in_use(tmp_path, release, size: int) -> None:
+    with nodes_of(tmp_path, release("4457c64"), size) as nodes:
         query(nodes[0], "CREATE ROLE tenant CREATEDB")
         query(nodes[0], "CREATE DATABASE shop OWNER tenant")
         with psycopg.connect(url(nodes[0]), dbname="shop") as shop:
             shop.execute(f"""{KEY} 'SELECT n'; CREATE TABLE t AS SELECT generate_series(1, 10000) v;
                 CREATE INDEX ON t (k(v)); {KEY} 'SELECT n FROM pg_sleep(0.003)'""")
-        for node in nodes:
-            restart(node, {})
-        finish(nodes)
+        upgrade_all(nodes)
         steps = {
             "ALTER DATABASE shop RENAME TO store": "shop",
             "CREATE DATABASE twin TEMPLATE store": "store",

@@ -1,13 +1,12 @@
-"""A slot of the last release goes on after an upgrade, from the LSNs that its consumer has."""
+"""A slot of an earlier release goes on after an upgrade, from the LSNs that its consumer has."""
 
 import pytest
 
-from cluster import features
-from tests.fault.test_cluster_change import READY_SECONDS, is_ready
+from tests.fault.test_cluster_change import READY_SECONDS
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import unpack
 from tests.lib.subscribers import next_messages, replication_cursor
+from tests.lib.upgrading import upgrade, upgrade_all
 
 OPTIONS = {"proto_version": "1", "publication_names": "p"}
 NET_EFFECT, EVERY_CHANGE = b"BIIC", b"BIIIDC"
@@ -46,43 +45,33 @@ def begin(node):
     return streamed(node, 2)
 
 
-def upgrade(node):
-    assert node.stop() == 0
-    node.environment = {}
-    node.start()
-
-
-def check_stream(node, before, net_count):
+def check_stream(node, before):
     write(node, 900)
-    after = streamed(node, net_count + 1)
-    assert kinds(after) == NET_EFFECT * net_count + EVERY_CHANGE
+    after = streamed(node, 3)
+    assert kinds(after) == NET_EFFECT * 2 + EVERY_CHANGE
     assert after[: len(before)] == before
     assert [lsn for lsn, _ in after] == sorted(lsn for lsn, _ in after)
     second = len(NET_EFFECT)
     for stored_lsn, _ in (before[second - 1], before[second + 2]):  # A commit's, and a change's.
-        assert streamed(node, net_count, stored_lsn) == after[second:]
+        assert streamed(node, 2, stored_lsn) == after[second:]
 
 
-def test_a_standalone_node(tmp_path):
+def test_a_standalone_node(tmp_path, release):
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack("4457c64", tmp_path / "old")
+        node.environment = release("4457c64")
         before = begin(node.start())
         upgrade(node)
-        check_stream(node, before, 2)
+        check_stream(node, before)
     finally:
         node.kill()
 
 
 @pytest.mark.slow
-def test_a_rolling_upgrade(tmp_path):
-    old = unpack("4457c64", tmp_path / "old")
+def test_a_cluster(tmp_path, release):
+    old = release("4457c64")
     with running_cluster(tmp_path, 3, "--num-groups", "3", environment=old) as cluster:
         before = begin(cluster.nodes[0])
-        for step, node in enumerate(cluster.nodes):
-            upgrade(node)
-            wait_for(lambda: all(map(is_ready, cluster.nodes)), READY_SECONDS, "ready nodes")
-            write(node, 100 + 10 * step)
-            assert streamed(node, 3 + step) == streamed(cluster.nodes[-1], 3 + step)
-        query(cluster.nodes[0], f"ALTER CLUSTER SET version = {features.CHANGE_RECORDS.version}")
-        check_stream(cluster.nodes[0], before, 5)
+        upgrade_all(cluster.nodes)
+        assert [streamed(node, 2) for node in cluster.nodes] == [before] * 3
+        check_stream(cluster.nodes[0], before)

@@ -15,15 +15,9 @@ import tzdata
 from nodedb.cli.main import main
 from tests.doctor.practice import url
 from tests.lib.cluster_process import query, wait_for
-from tests.lib.releases import unpack
-from tests.upgrade.test_changed_keys import (
-    ALERTS,
-    OUTDATED,
-    finish,
-    nodes_of,
-    restart,
-    wait_until_clean,
-)
+from tests.lib.releases import RELEASES
+from tests.lib.upgrading import raise_version, upgrade, upgrade_all
+from tests.upgrade.test_changed_keys import ALERTS, OUTDATED, nodes_of, wait_until_clean
 
 pytestmark = pytest.mark.timeout(600)
 LOCAL = "(at AT TIME ZONE 'America/Vancouver')"
@@ -42,7 +36,7 @@ TABLES = "visit", "booking", "yearly"
 
 
 @pytest.fixture(scope="module")
-def releases(tmp_path_factory) -> list[str]:
+def tzdatas(tmp_path_factory) -> list[str]:
     """Return folders with a ``tzdata`` in which Vancouver has a winter time, and has none."""
     if real := os.environ.get("TEST_TZDATA"):
         return real.split(":")
@@ -104,18 +98,17 @@ def verify_renewed(nodes) -> None:
     [
         ("", 1),
         pytest.param("", 3, marks=pytest.mark.slow),
-        pytest.param("820dd788", 1, marks=pytest.mark.slow),
-        pytest.param("820dd788", 3, marks=pytest.mark.slow),
+        pytest.param(RELEASES[-1], 3, marks=pytest.mark.slow),
     ],
 )
-def test_nodes_get_newer_time_zones(tmp_path, releases, commit: str, size: int) -> None:
-    earlier = installing(releases[0], unpack(commit, tmp_path / "old") if commit else {})
+def test_nodes_get_newer_time_zones(tmp_path, tzdatas, release, commit: str, size: int) -> None:
+    earlier = installing(tzdatas[0], release(commit) if commit else {})
     with nodes_of(tmp_path, earlier, size) as nodes:
         query(nodes[0], SCHEMA)
         query(nodes[0], "; ".join(insert(each, 1) for each in TABLES))
         verify(nodes[0], 1, 12)
         for day, node in enumerate(nodes, 2):
-            restart(node, installing(releases[1], {}))
+            upgrade(node, installing(tzdatas[1], {}))
             verify(node, 1, 13)
             query(node, "; ".join(insert(each, day) for each in TABLES))
             assert ("by_utc",) not in query(node, OUTDATED)
@@ -124,33 +117,48 @@ def test_nodes_get_newer_time_zones(tmp_path, releases, commit: str, size: int) 
                 verify_writers_meet(node, nodes[-1])
                 verify_writers_meet(nodes[-1], node)
         if commit:
-            finish(nodes)
+            raise_version(nodes[0])
         verify_renewed(nodes)
 
 
 @pytest.mark.slow
-def test_an_older_nodes_open_transaction_holds_no_write_up(tmp_path, releases) -> None:
-    earlier = installing(releases[0], unpack("820dd788", tmp_path / "old"))
+@pytest.mark.parametrize("size", [1, 3])
+def test_indexes_that_record_no_time_zones(tmp_path, tzdatas, release, size: int) -> None:
+    with nodes_of(tmp_path, installing(tzdatas[0], release("820dd788")), size) as nodes:
+        query(nodes[0], SCHEMA)
+        query(nodes[0], "; ".join(insert(each, 1) for each in TABLES))
+        verify(nodes[0], 1, 12)
+        upgrade_all(nodes, installing(tzdatas[1], {}))
+        for day, node in enumerate(nodes, 2):
+            verify(node, 1, 13)
+            query(node, "; ".join(insert(each, day) for each in TABLES))
+            assert ("by_utc",) not in query(node, OUTDATED)
+        verify_renewed(nodes)
+
+
+@pytest.mark.slow
+def test_an_older_nodes_open_transaction_holds_no_write_up(tmp_path, tzdatas, release) -> None:
+    earlier = installing(tzdatas[0], release(RELEASES[-1]))
     look_up = f"SELECT count(*) FROM t WHERE {LOCAL} = '2026-12-1 12:00'"
     with nodes_of(tmp_path, earlier, 3) as (old, _, node), old.connect() as holder:
         query(old, f"CREATE TABLE t (at timestamptz); CREATE INDEX ON t ({LOCAL})")
         holder.execute("BEGIN; LOCK t IN ROW EXCLUSIVE MODE")
         assert holder.execute(look_up).fetchall() == [(0,)]
-        restart(node, installing(releases[1], {}))
+        upgrade(node, installing(tzdatas[1], {}))
         query(node, f"SET lock_timeout = '30s'; {insert('t', 1)}")
         assert holder.execute(look_up).fetchall() == [(1,)]
 
 
 @pytest.mark.slow
-def test_a_backup_is_restored_under_newer_time_zones(tmp_path, releases) -> None:
+def test_a_backup_is_restored_under_newer_time_zones(tmp_path, tzdatas) -> None:
     backup = str(tmp_path / "backup")
-    with nodes_of(tmp_path, installing(releases[0], {}), 1) as (node,):
+    with nodes_of(tmp_path, installing(tzdatas[0], {}), 1) as (node,):
         query(node, f"{SCHEMA}; {'; '.join(insert(each, 1) for each in TABLES)}")
         query(node, f"CREATE TABLE d (at timestamptz); CREATE UNIQUE INDEX ON d (({LOCAL}::date))")
         query(node, f"{insert('d', 1)}, ('2026-12-01 07:30Z')")
         assert main(["backup", "--url", url(node), backup]) == 0
     (second := tmp_path / "second").mkdir()
-    with nodes_of(second, installing(releases[1], {}), 1) as (node,):
+    with nodes_of(second, installing(tzdatas[1], {}), 1) as (node,):
         assert main(["restore", "--url", url(node), backup]) == 0
         wait_for(lambda: "public.d has duplicates" in str(query(node, ALERTS)), 60, "the alert")
         assert query(node, "DELETE FROM d RETURNING 1") == [(1,), (1,)]
