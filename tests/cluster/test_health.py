@@ -286,4 +286,5 @@ def test_amid_an_upgrade_older_nodes_are_not_taken_for_dead(tmp_path: Path) -> N
         expected = [(True, False), (True, False), (True, True)]
         wait_for(lambda: query(node, told) == expected, SECONDS, "answers of all")
         assert alerted(node, "NodedbNodeDown") == []
-        assert events(node, "node started") == [f"node {id_of(node)} has started"]
+        starts = [f"node {id_of(each)} has started" for each in (*cluster.nodes, node)]
+        assert sorted(events(node, "node started")) == sorted(starts)
