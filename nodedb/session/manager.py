@@ -6,13 +6,11 @@ import secrets
 from functools import partial
 from typing import TYPE_CHECKING, Final, Unpack
 
-from cluster import features
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.latency import Latency
 from nodedb.session.context import assignment, roles
 from nodedb.session.context.api import Credential
 from nodedb.session.context.client import KEY_TAIL_BYTES, ClientIdentity, SharedSessionCounts
-from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.context.context import SessionContext
 from nodedb.session.context.forwarding import Forwarding
 from nodedb.session.context.limits.node_ceilings import Ceilings
@@ -27,7 +25,7 @@ from nodedb.session.statements.admin.read_only import ReadOnlySetting
 from nodedb.session.statements.auto_analyze import AutoAnalyze
 from nodedb.session.statements.views.lock_rows import SessionLockNames
 from nodedb.session.variables.client_socket import SocketVariables
-from nodedb.session.variables.newer_variables import NEEDED_EVERYWHERE, known_here
+from nodedb.session.variables.newer_variables import known_here
 from nodedb.session.variables.settings import node_setting_text
 from nodedb.txn.leadership import AlwaysLeader
 from nodedb.txn.manager import young_snapshot
@@ -140,7 +138,7 @@ class SessionManager(NodeServices[SessionContext]):
     def configured_postgres(self) -> PostgresVersion:
         """The version that ``--set`` or ALTER SYSTEM has given the node."""
         chosen = self.defaults.values.get("nodedb.postgres_version")
-        return VERSIONS[chosen] if chosen and has_feature(self, features.SQL_18) else POSTGRES_15
+        return VERSIONS[chosen] if chosen else POSTGRES_15
 
     def offers_tls(self) -> bool:
         """Tell whether ALTER SYSTEM has left ``ssl`` as it was."""
@@ -330,9 +328,6 @@ class SessionManager(NodeServices[SessionContext]):
     def _start_settings(self, role: Role, database_id: int) -> dict[str, str]:
         """Return the node's settings; ``nodedb.session.context.assignment.start`` adds the rest."""
         settings = self.defaults.values | self.read_only.defaults
-        if not has_feature(self, features.SQL_18):
-            for name in NEEDED_EVERYWHERE:
-                settings.pop(name, None)
         settings["max_connections"] = str(self._connections_max)
         settings["superuser_reserved_connections"] = str(self._connections_reserved)
         if isinstance(database := self.metadata.catalog.get(database_id), Database):
@@ -349,7 +344,6 @@ class SessionManager(NodeServices[SessionContext]):
         if self.is_draining:
             raise CannotConnectNow("the database system is shutting down")
         if self.metadata.catalog.get(prime.database_id) is None:
-            # In an older cluster, clients see this text in the DETAIL of a 57P03.
             raise CannotConnectNow("the executor does not know the session's database")
         state = prime.state.settings
         client = ClientIdentity(

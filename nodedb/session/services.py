@@ -366,12 +366,8 @@ class Services:
         return await self._number_of(transaction)
 
     async def _number_of(self, transaction: Transaction) -> int:
-        session, is_new = self._session, not transaction.number
-        ids = session.node.transactions.ids
-        number = await ids.assign(transaction)
-        transaction.stamps_rows |= session.node.transactions.may_write_chunks()
-        if is_new and session.remote_front_end is not None and not ids.are_shared():
-            session.remote_front_end.tell_number(number)
+        number = await self._session.node.transactions.ids.assign(transaction)
+        transaction.stamps_rows = True
         return number
 
     async def transaction_status(self, number: int) -> str | None:

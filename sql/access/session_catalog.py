@@ -111,7 +111,6 @@ class SessionCatalog:
         restricted_kinds: frozenset[str] = frozenset(),
         reads_weakly: bool = False,
         postgres: PostgresVersion = POSTGRES_15,
-        require_upgrade: Callable[[str], None] = lambda _: None,
     ) -> None:
         self.all_databases = snapshot
         self.snapshot = snapshot.within(database_id)
@@ -126,7 +125,6 @@ class SessionCatalog:
         self.restricted_kinds = restricted_kinds
         self.reads_weakly = reads_weakly
         self.postgres = postgres
-        self._require_upgrade = require_upgrade
         self.search_path = search_path
         self.session_id = session_id
         self._domain_checks: dict[SqlType, ValueCheck] = {}
@@ -180,10 +178,6 @@ class SessionCatalog:
         """Return the catalog as a session of another version sees it."""
         return self._changed(self.user_id, self.search_path, postgres=postgres)
 
-    def require_upgrade(self, feature: str) -> None:
-        """Raise 55000 for a feature of PostgreSQL 16 to 18 while older releases may run."""
-        self._require_upgrade(feature)
-
     def _changed(
         self,
         user_id: int,
@@ -202,7 +196,6 @@ class SessionCatalog:
             is_replica=self.is_replica,
             applies_policies=self.applies_policies,
             postgres=postgres or self.postgres,
-            require_upgrade=self._require_upgrade,
             restricted_kinds=self.restricted_kinds,
             reads_weakly=self.reads_weakly,
         )

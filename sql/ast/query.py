@@ -521,7 +521,7 @@ class Pins(Node, frozen=True):
     A tree is stored with False if that matters, else with None; see ``sql.ast.pins.as_stored``.
     """
     has_newer_cast: bool = False
-    """It uses a built-in cast that PostgreSQL 15 lacks, and so do older releases."""
+    """Nothing sets or reads it, but stored trees may have it."""
 
 
 NO_PINS: Final = Pins()

@@ -34,7 +34,6 @@ from sql.functions.containers.domains import domain_cast, has_domains, input_cas
 from sql.functions.containers.rows import record_cast, wrong_field_count
 from sql.functions.foresight import is_pure
 from sql.functions.numbers.casts import taking_json_null
-from sql.functions.tables import is_newer_function
 from sql.functions.texts.collated import collatable
 from sql.span import NO_SPAN, Span
 from sql.types.base import NO_TYPMOD, SqlType
@@ -63,7 +62,6 @@ from sql.types.catalog import (
     type_by_name,
 )
 from sql.types.domains import DomainType, type_collation
-from sql.types.newer_input import newer_input
 from sql.types.typmod import apply_typmod, modifier_of
 from sql.versions import Change
 
@@ -120,8 +118,6 @@ def coerce(
             recorder.trace.note_conversion(expression, conversion)
         if cast is None and source.element is not None and target.element is not None:
             recorder.coercions.add((source.element.base.oid, target.element.base.oid))
-        if cast is not None and cast.function is not None and is_newer_function(cast.function.oid):
-            state.note_newer(f"a cast from {source.display_name} to {target.display_name}")
     if source.base is JSONB and cast is not None:
         cast = _jsonb_cast(state, cast)
     return _cast(expression, target, method, cast, context, span, state)
@@ -224,8 +220,6 @@ def _read(state: BindState, literal: Const, target: SqlType, typmod: int = NO_TY
         raise error.of_literal(literal.span) from None
     if state.recorder is not None:
         state.recorder.literals.append(read)
-        if feature := newer_input((target.element or target).name, literal.value):
-            state.note_newer(feature)
     return read
 
 

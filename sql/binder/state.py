@@ -118,7 +118,7 @@ class Recorder:
     operators: list[tuple[OperatorName, int]] = field(default_factory=list)
     """The (name, id) of the users' operators in the tree, also implied ones, as in NULLIF."""
     has_older_rivals: bool = False
-    """Whether the tree may imply an operator that has a namesake from before ``features.PINS``."""
+    """Whether the tree may imply an operator that has a namesake from before cluster version 10."""
     own_pins: Pins | None = None
     """The pins of the recorded tree, if it is stored already. They tell it apart from the views and
     defaults that it uses, which have pins of their own."""
@@ -317,11 +317,6 @@ class BindState:
         finally:
             self.variables, self.transition_tables, self.pins, self.resolver = outer
             self.catalog, self.operators = names
-
-    def note_newer(self, feature: str) -> None:
-        """Refuse (55000) to store a definition with a feature that older nodes could not bind."""
-        if self.recorder is not None:
-            self.catalog.require_upgrade(feature)
 
     def check_unrestricted(self, view: View) -> None:
         """Refuse (55000) to go through a view that restrict_nonsystem_relation_kind forbids."""

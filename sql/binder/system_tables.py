@@ -70,7 +70,6 @@ def unlisted_column(state: BindState, level: Scope, item: Item, name: str) -> Bo
     """Find an item's column that only a later version has."""
     found = item.unlisted.get(name) if item.unlisted else None
     if found is not None:
-        state.note_newer(f'column "{name}"')
         note_column(state, level, item, found)
     return found
 

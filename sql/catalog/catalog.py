@@ -183,9 +183,6 @@ class Catalog(Protocol):
     def speaking(self, postgres: PostgresVersion) -> Catalog:
         """Return the catalog as a session of another version sees it."""
 
-    def require_upgrade(self, feature: str) -> None:
-        """Raise 55000 for a feature of PostgreSQL 16 to 18 while older releases may run."""
-
     def system_table(self, oid: int, postgres: PostgresVersion) -> VirtualTable:
         """Return a system table as a version has it."""
 

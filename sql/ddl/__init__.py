@@ -22,8 +22,8 @@ To add a DDL statement:
    ``tools/gen_parser_golden.py``.
 3. ``sql/catalog/``: what the catalog must remember; older descriptors must still decode. A new kind
    builds on ``sql/catalog/base.py``, joins ``AnyDescriptor`` in ``descriptor.py``, and says by
-   ``needs`` what it depends on. ``sql/ddl/upgrades/newer.py`` refuses, during an upgrade, what
-   older releases cannot read.
+   ``needs`` what it depends on. ``sql/ddl/upgrades.py`` refuses, during an upgrade, what the
+   previous release cannot read.
 4. ``sql/ddl/``: a handler that checks privileges, dependencies and conflicts with concurrent
    commits, and changes the overlay. List it in the module's ``HANDLERS``; a new module's table
    joins ``_HANDLERS`` in ``execute.py``. ``privileges/policies.py`` is a short example.

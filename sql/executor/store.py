@@ -165,12 +165,8 @@ class TableAccess(NamedTuple):
 
     table: Table
     makers: tuple[IndexEntryMaker, ...] = ()
-    earlier_makers: tuple[IndexEntryMaker, ...] = ()
-    """Of outdated indexes: computed as on older nodes (``sql.planner.compiler.earlier_keys``)."""
     definitions: object = None
     """If an outdated index runs users' programs: an object that changes when those may have."""
-    fits_earlier: Callable[[Row], bool] | None = None
-    """Under an outdated partition key: tells whether older nodes look for a row in this table."""
 
 
 class LockedRow(NamedTuple):

@@ -191,11 +191,6 @@ def is_newer(key: str) -> bool:
     return oid in _NEWER and (oid not in _OLDER or _OLDER[oid].key != key)
 
 
-def is_newer_function(oid: int) -> bool:
-    """Tell whether PostgreSQL 15 has no form of a function."""
-    return oid in _NEWER and oid not in _OLDER
-
-
 def is_removed(row: Signature) -> bool:
     """Tell whether PostgreSQL 18 has no form of a function."""
     return row.oid in _REMOVED or _LISTED_BY_18[row.oid].name != row.name

@@ -206,9 +206,6 @@ class FixtureCatalog:
             name_type(known, name, quote_identifier(name))
         return found
 
-    def require_upgrade(self, _feature: str) -> None:
-        """No older release runs."""
-
     def unlisted_table(self, _name: str) -> None:
         return None
 

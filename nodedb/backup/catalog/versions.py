@@ -2,8 +2,8 @@
 
 A release passes over the fields of a descriptor that it does not know, and would restore another
 table than was saved. So the first byte of a saved catalog change is the version of the cluster that
-it comes from, and a release refuses one above its own. Without ``features.VERSIONED_BACKUPS`` that
-byte is 1, as in the metadata log. Earlier releases accept no other.
+it comes from, and a release refuses one above its own. In what was saved before
+``features.VERSIONED_BACKUPS`` that byte is 1, as in the metadata log.
 """
 
 from __future__ import annotations
@@ -22,8 +22,7 @@ UNMARKED: Final = FORMAT_VERSION
 
 def saved_version(cluster: ClusterData) -> int:
     """Return the version of what a cluster saves now. A standalone node has the newest."""
-    version = cluster.cluster_version if cluster.cluster_id else WIRE_VERSION
-    return version if features.VERSIONED_BACKUPS.is_active(version) else UNMARKED
+    return cluster.cluster_version if cluster.cluster_id else WIRE_VERSION
 
 
 def encode_marked(change: CatalogChange, version: int) -> bytes:

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from cluster import features
 from nodedb.cli.doctor import facts as f
 
 if TYPE_CHECKING:
@@ -148,10 +147,9 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
     cluster.transactions = asker.rows("transactions", _TRANSACTIONS, f.OpenTransaction)
     if any(node.locality for node in cluster.nodes):
         cluster.localities = asker.view("localities", "localities", f.ExaminedLocality)
-    if features.LOCALITIES.is_active(cluster.cluster_version) or len(cluster.nodes) == 1:
-        cluster.database_localities = asker.view(
-            "localities of databases", "database_localities", f.ExaminedPlacement
-        )
+    cluster.database_localities = asker.view(
+        "localities of databases", "database_localities", f.ExaminedPlacement
+    )
     if not cluster.has_quorum:
         unseen.append("locks, slots, backups and the databases' objects: there is no quorum")
         return cluster
@@ -168,14 +166,11 @@ def gather_by_sql(ask: Ask, unseen: list[str]) -> f.ClusterFacts:
     if len(names) > DATABASES_MAX:
         unseen.append(f"{len(names) - DATABASES_MAX} databases beyond the first {DATABASES_MAX}")
     cluster.databases = [_database(asker, name) for name in names[:DATABASES_MAX]]
-    if features.HOMES.is_active(cluster.cluster_version):
+    if cluster.cluster_id:
         for each in cluster.databases:
             what = f"distributions in database {each.name}"
             each.hashed_tables = asker.rows(what, _HASHED_TABLES, f.HashedTable, each.name)
-            if features.TENANTS.is_active(cluster.cluster_version):
-                each.unsharded_tables = asker.rows(
-                    what, _UNSHARDED_TABLES, f.UnshardedTable, each.name
-                )
+            each.unsharded_tables = asker.rows(what, _UNSHARDED_TABLES, f.UnshardedTable, each.name)
     return cluster
 
 

@@ -15,10 +15,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from nodedb.session.context import characteristics, holdings, roles
-from nodedb.session.context.cluster_version import require_feature
-from nodedb.session.variables.newer_variables import NEEDED_EVERYWHERE
 from nodedb.session.variables.settings import BY_NAME, CHARACTERISTICS
 from sql.access import acl
 from sql.catalog.access_methods import find_method
@@ -76,9 +73,11 @@ def assign(session: SessionContext, name: str, value: str | None, *, local: bool
     ):
         raise ProgramLimitExceeded(f"a setting may have at most {_PARSED_LENGTH_MAX} characters")
     holdings.grow(session, holdings.ITEM_BYTES + len(value or ""))
-    if value is not None:
-        check_cluster_knows(session, key, value)
-    elif key in _WITHOUT_RESET and Change.NO_RESET in session.settings.format.postgres.changes:
+    if (
+        value is None
+        and key in _WITHOUT_RESET
+        and Change.NO_RESET in session.settings.format.postgres.changes
+    ):
         raise FeatureNotSupported(f'parameter "{key}" cannot be reset')
     if key == "role":
         roles.set_role(session, value, local=local)
@@ -92,12 +91,6 @@ def assign(session: SessionContext, name: str, value: str | None, *, local: bool
         if key == "default_table_access_method" and value and value != HEAP:
             _require_table_method(session, key, value)
         session.settings.set(name, value, local=local)
-
-
-def check_cluster_knows(session: SessionContext, key: str, value: str) -> None:
-    """Raise 55000 for a value that a node of an older release would silently ignore."""
-    if key in NEEDED_EVERYWHERE and session.settings.checked(key, value) != BY_NAME[key].default:
-        require_feature(session.node, features.SQL_18, f"{key} = {value}")
 
 
 def _require_table_method(session: SessionContext, key: str, value: str) -> None:
@@ -152,7 +145,6 @@ def check_stored(session: SessionContext, name: str, value: str) -> None:
     key = name.lower()
     if key not in ("role", "session_authorization"):
         session.settings.check_stored(name, value)
-        check_cluster_knows(session, key, value)
         return
     try:
         if key == "role":
@@ -205,14 +197,12 @@ def _start_with(session: SessionContext, name: str, value: str) -> None:
     elif key == "role":
         roles.start_as(session, value)
     else:
-        check_cluster_knows(session, key, value)
         session.settings.set_default(name, value)
         session.settings.given_at_start[key] = None
 
 
 __all__ = [
     "assign",
-    "check_cluster_knows",
     "check_examine",
     "check_stored",
     "may_examine",

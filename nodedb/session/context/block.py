@@ -17,7 +17,6 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from cluster import features
 from nodedb.derived.feed.replaced import write_replacements
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.errors import LeaderChanged
@@ -414,7 +413,6 @@ class TransactionBlock:
     def _reads_at_replicas(self) -> bool:
         return (
             self._settings.reads_at_replicas
-            and features.REPLICA_READS.is_active(self._metadata.cluster.cluster_version)
             and self._manager.coordination.replica_snapshots() is not None
         )
 

@@ -11,7 +11,6 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from cluster import features
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.memory import STEP_BYTES
 from nodedb.runtime.waiter import Interrupts, Waiter
@@ -21,7 +20,6 @@ from nodedb.session.context.attachments import Attachments
 from nodedb.session.context.batch_position import BatchPosition
 from nodedb.session.context.block import TransactionBlock
 from nodedb.session.context.client import WithoutConnection
-from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.context.limits.time_slice import TimeSlice
 from nodedb.session.context.limits.timeouts import Timeouts
 from nodedb.session.context.node_services import NodeServices
@@ -443,7 +441,6 @@ class SessionContext:
                 restricted_kinds=self.settings.restricted_kinds,
                 reads_weakly=self.settings.format.reads_weakly,
                 postgres=self.settings.format.postgres,
-                require_upgrade=partial(require_feature, self.node, features.SQL_18),
             )
             self._catalog_key = key
             self.point_context = None

@@ -6,7 +6,6 @@ from collections import Counter
 from itertools import islice
 from typing import TYPE_CHECKING, Final, Protocol
 
-from cluster import features
 from cluster.ids import VSHARD_COUNT
 from sql.catalog.descriptor import Schema, Table
 from sql.catalog.groups import HASHED_TABLES
@@ -75,7 +74,7 @@ class HomeLeaders:
         for group_id in self._groups.get(database_id, ()):
             if self._leader_of(group_id) != self._node_id:
                 return True
-        if database_id in self._with_tenants and self.follows_tenants:
+        if database_id in self._with_tenants:
             for each in cluster.vshards:
                 if self._leader_of(each.group_id) != self._node_id:
                     return True
@@ -89,8 +88,8 @@ class HomeLeaders:
 
     @property
     def follows_tenants(self) -> bool:
-        """Tell whether the cluster's version lets tenants' statements and CALL be forwarded."""
-        return features.TENANTS.is_active(self._metadata.cluster.cluster_version)
+        """Tell whether tenants' statements and CALL are forwarded."""
+        return True
 
     def _look_again(self) -> None:
         homes, catalog = self._metadata.cluster.homes, self._metadata.catalog

@@ -210,9 +210,8 @@ class LoadReport(msgspec.Struct, frozen=True, array_like=True):
     """Of the node that moves vshards."""
     store_use: StoreUse = StoreUse()
     logs: tuple[AppliedLog, ...] = ()
-    """Releases before cluster version 17 neither send nor read this."""
     tenant_rates: dict[int, TenantRates] = {}
-    """By vshard. Releases before cluster version 19 neither send nor read this."""
+    """By vshard."""
 
 
 class StatementTimes(NamedTuple):
@@ -295,7 +294,7 @@ class CountedText(NamedTuple):
     rows: int
     p99_ms: float | None
     round_trips: int | None = None
-    """Those of all calls. Only distributed coordination counts them, and no earlier release."""
+    """Those of all calls. Only distributed coordination counts them."""
 
 
 class DatabaseUsage(NamedTuple):

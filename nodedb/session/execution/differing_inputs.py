@@ -9,10 +9,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from cluster import features
 from nodedb.kv.locks.modes import ACCESS_EXCLUSIVE, ROW_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.runtime.timers import pause_for
-from nodedb.session.context.cluster_version import has_feature
 from sql.binder.bound import DeletePlan, InsertPlan, UpdatePlan
 from sql.catalog.derived import derived
 from sql.catalog.descriptor import Table
@@ -21,7 +19,7 @@ from sql.catalog.key_versions.key_inputs import columns_read, key_columns
 from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
-    from nodedb.session.context.context import NodeContext, SessionContext
+    from nodedb.session.context.context import SessionContext
     from nodedb.session.plans.plan_cache import PreparedPlan
     from sql.catalog.descriptor import Index
     from sql.catalog.snapshot import CatalogSnapshot
@@ -37,15 +35,10 @@ class KeyRenewalRuns:
     """Attached to a node whose task sets outdated indexes aside. Only then do writes wait."""
 
 
-def records_of(node: NodeContext, snapshot: CatalogSnapshot, table: Table) -> InputRecords:
-    """Return a table's records, as far as the cluster version allows them."""
-    return InputRecords(snapshot, table, has_versions=has_feature(node, features.KEY_INPUTS))
-
-
 async def wait_until_set_aside(session: SessionContext, plan: PreparedPlan) -> bool:
     """Tell whether the statement has waited, and so must be planned again; 55P03."""
     node, has_waited = session.node, False
-    if not (node.attached.find(KeyRenewalRuns) and has_feature(node, features.KEY_RENEWAL)):
+    if not node.attached.find(KeyRenewalRuns):
         return False
     limit = session.settings.lock_timeout_ms / 1000 or WAIT_SECONDS_MAX
     deadline = node.clock.monotonic() + limit
@@ -81,7 +74,7 @@ def _trusted_wrongly(session: SessionContext, table_id: int) -> _TrustedWrongly:
         node, table = session.node, snapshot.table(table_id)
         if table is None or table.temporary_session:
             return _TrustedWrongly([], 0.0)
-        holders = records_of(node, snapshot, table).trusted_wrongly()
+        holders = InputRecords(snapshot, table).trusted_wrongly()
         return _TrustedWrongly(holders, node.clock.monotonic())
 
     return derived(session.catalog().all_databases, ("trusted wrongly", table_id), find)

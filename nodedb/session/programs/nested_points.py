@@ -39,7 +39,6 @@ def is_plain_point(plan: PreparedPlan) -> bool:
         return False
     return plan.is_read_only or not (
         point.access.makers
-        or point.access.fits_earlier
         or point.table.triggers
         or point.table.is_replicated
         or codec_of(point.table).outdated_indexes

@@ -27,7 +27,6 @@ from nodedb.session.context.client import WithoutConnection
 from nodedb.session.statements.table_maintenance import (
     REST_SECONDS,
     STEP_SECONDS,
-    indexes_to_analyze,
     sample_table,
 )
 from nodedb.storage.codecs.long_values import HasLongValues
@@ -267,7 +266,7 @@ class AnalyzeRun:
         self, table: Table, values: list[bytes], count: int
     ) -> tuple[IndexStatistics, ...]:
         """Return what the sample tells of the table's indexes."""
-        if not (wanted := indexes_to_analyze(self._node, table)):
+        if not (wanted := analyzed_indexes(table)):
             return ()
         access = table_access(self._node.catalog_for(table), table)
         result: list[IndexStatistics | None] = []

@@ -19,7 +19,6 @@ from nodedb.session.statements.maintenance_options import checked_options, vacuu
 from nodedb.session.statements.sampled_scan import sample_stored
 from nodedb.session.statements.table_maintenance import (
     hear_of_writes,
-    indexes_to_analyze,
     vacuum_everywhere,
 )
 from nodedb.txn.locking.table_locks import Taken
@@ -38,7 +37,7 @@ from sql.errors import (
     UndefinedTable,
 )
 from sql.executor.statistics.analyze import gather_statistics
-from sql.executor.statistics.analyze_indexes import index_statistics
+from sql.executor.statistics.analyze_indexes import analyzed_indexes, index_statistics
 from sql.executor.statistics.combinations import analyzed_object
 from sql.executor.statistics.pooled_sample import PooledSample
 from sql.functions.naming.reg import is_index_name
@@ -254,7 +253,7 @@ async def _analyze_table(
         for each, make in zip(current.statistics_objects, makers, strict=True):
             found = await analyzed_object(current, each, make, sample, count, context.checkpoint)
             objects.append(found)
-        if wanted := indexes_to_analyze(session.node, current):
+        if wanted := analyzed_indexes(current):
             access = table_access(session.catalog(), current)
             for index in wanted:
                 known = await index_statistics(access, index, sample, count, context.checkpoint)

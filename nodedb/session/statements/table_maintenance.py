@@ -9,23 +9,20 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 import msgspec
 
-from cluster import features
 from cluster.ids import VSHARD_COUNT
 from cluster.transport.methods import MAINTENANCE
 from nodedb.kv.estimates.sampling import Reservoir, run_sampling, sample_range
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import HEADER, index_prefix, prefix_range
 from nodedb.runtime.waiter import Interrupts, Waiter
-from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.context.reports import type_of
 from sql.catalog.descriptor import PRIMARY_INDEX_ID
-from sql.executor.statistics.analyze_indexes import analyzed_indexes
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Sequence
 
     from nodedb.session.context.context import NodeContext
-    from sql.catalog.descriptor import Index, Table
+    from sql.catalog.descriptor import Table
 
 SAMPLE_BYTES_MAX: Final = 32 << 20
 STEP_SECONDS: Final = 0.002
@@ -208,8 +205,3 @@ class MaintenanceServer:
         if clock.monotonic() >= self._step_ends:
             await self._node.transactions.pause(REST_SECONDS)
             self._step_ends = clock.monotonic() + STEP_SECONDS
-
-
-def indexes_to_analyze(node: NodeContext, table: Table) -> list[Index]:
-    """Return the indexes that ANALYZE looks at: none while a node may run that would lose that."""
-    return analyzed_indexes(table) if has_feature(node, features.INDEX_STATISTICS) else []

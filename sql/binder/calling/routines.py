@@ -198,10 +198,7 @@ def choose_routine(
         found = _choose(state, node, actual, routines, is_procedure=is_procedure, newer=newer)
         if found is not None and found != "ambiguous":
             return found
-    found = _choose(state, node, actual, users, is_procedure=is_procedure, newer=True)
-    if found is not None and found != "ambiguous":
-        state.note_newer(f"function {node.name[-1]}")
-    return found
+    return _choose(state, node, actual, users, is_procedure=is_procedure, newer=True)
 
 
 def _choose(

@@ -166,8 +166,6 @@ def find_relation(state: BindState, node: TableRef, scope: Scope | None = None) 
             relation = None
         if relation is None and name.schema in ("", "pg_catalog"):
             relation = state.catalog.unlisted_table(name.name)
-            if relation is not None:
-                state.note_newer(f'relation "{name.name}"')
     if relation is None:
         shown = f"{name.schema}.{name.name}" if name.schema else name.name
         span = name.span if name.span.start >= 0 else node.span

@@ -41,7 +41,7 @@ class TreeSite(NamedTuple):
     type_oid: int = 0
     rows: Callable[[BindState], BoundItems] | None = None
     has_used_path: bool = False
-    """Whether, before ``features.PINS``, the tree found its implied operators by the search
+    """Whether, before cluster version 10, the tree found its implied operators by the search
     path."""
 
     def bind(self, catalog: Catalog, tree: Any, pins: Pins, recorder: Recorder) -> None:

@@ -54,7 +54,7 @@ from sql.binder.writes.dml import (
 from sql.binder.writes.policy_writes import with_policies
 from sql.binder.writes.returning import Returned, bind_returning, note_read_columns, version_item
 from sql.binder.writes.view_target import find_destination, refuse_merge_with_rules, stands_for_view
-from sql.catalog.descriptor import View, is_materialized
+from sql.catalog.descriptor import is_materialized
 from sql.catalog.inheritance.hierarchy import members
 from sql.catalog.keys import never_null_position
 from sql.errors import DuplicateAlias, FeatureNotSupported, SqlSyntaxError
@@ -137,8 +137,6 @@ def _find_target(state: BindState, node: Merge) -> Destination:
     relation = find_relation(state, named)
     if is_materialized(relation):
         raise _not_for(relation.name, "materialized views")
-    if isinstance(relation, View):
-        state.note_newer("MERGE into a view")
     actions = tuple(dict.fromkeys(c.action for c in node.clauses if c.action in _LETTERS))
     destination = find_destination(state, named.name, "merge", named.relation_id, merged=actions)
     if not destination.is_view:

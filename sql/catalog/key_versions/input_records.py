@@ -79,16 +79,17 @@ def _with_indexes(table: Table, change: Callable[[Index], Index]) -> Table:
 
 
 class InputRecords:
-    """The records of one table. Each method returns the same object if nothing changes.
+    """The records of one table. Each method returns the same object if nothing changes."""
 
-    ``has_versions``: all nodes compare versions before they write. Until then a record only tells
-    which inputs are used, because an older node may add keys by any version.
-    """
-
-    def __init__(self, snapshot: CatalogSnapshot, table: Table, *, has_versions: bool) -> None:
+    def __init__(
+        self,
+        snapshot: CatalogSnapshot,
+        table: Table,
+        *,
+        has_versions: bool = True,  # noqa: ARG002
+    ) -> None:
         self._snapshot = snapshot
         self._table = table
-        self._has_versions = has_versions
 
     def completed(self) -> Table:
         """Return the table after DDL, whose new expressions this node has computed."""
@@ -127,9 +128,7 @@ class InputRecords:
         record = holder.outside_inputs or NO_INPUTS
         known = dict(record.versions)
         for label in self._labels(holder):
-            if not self._has_versions:
-                known[label] = unrecorded_version(label)
-            elif label not in known:
+            if label not in known:
                 known[label] = missing(label)
         return InputRecord(tuple(known.items()), record.is_mixed) if known else record
 
@@ -145,7 +144,7 @@ class InputRecords:
         others = {
             version for label, version in record.versions if version != present_version(label)
         }
-        if self._has_versions and others - {UNKNOWN}:
+        if others - {UNKNOWN}:
             record = replace(record, is_mixed=True)
         differs = others or record.is_mixed or _has_other_library(holder)
         if isinstance(holder, Index) and features.KEY_RENEWAL.is_active(holder.key_version):

@@ -22,7 +22,6 @@ from cluster import features
 from sql.catalog.descriptor import NO_INPUTS
 from sql.catalog.descriptors.collations import earlier_order
 from sql.catalog.key_orders import has_other_library, superseded_collation
-from sql.catalog.key_versions import changed_values
 from sql.catalog.key_versions.input_usage import computes_keys, computes_rows, usage_of
 from sql.catalog.key_versions.key_inputs import (
     ANY_CASE,
@@ -49,7 +48,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable
 
     from sql.ast.query import Expression
-    from sql.catalog.descriptor import Check, Column, Index, IndexKey, InputRecord, Table
+    from sql.catalog.descriptor import Check, Column, Index, IndexKey, Table
 
 UNTRUSTED: Final = -1
 """In place of a ``key_version``: outdated for every node, whatever the definition is."""
@@ -76,13 +75,6 @@ class KeyChange(NamedTuple):
     order_options: tuple[str, ...] = ()
     collations: Callable[[str], object] = lambda _reference: False
     """Tells those that expressions may not compare by."""
-    values: Callable[[str], object] = lambda _text: True
-    """Tells by their text the operands whose result may differ. While older nodes run, they are
-    refused unless ``sql.planner.compiler.earlier_keys`` can compute the earlier result."""
-    is_of_simple_case: bool = False
-    """Only the C library's usual letter case has changed, and not that of other locales."""
-    is_of_classes: bool = False
-    """In place of ``values``, ``sql.functions.regex.changed_classes`` tells the operands."""
 
     def concerns(self, inputs: KeyInputs) -> bool:
         """Tell whether a result may differ. A user's function may use anything."""
@@ -99,7 +91,8 @@ class KeyChange(NamedTuple):
 
 
 KEY_CHANGES: Final = (
-    # Letters, cases and stems were the interpreter's (ADR 0101).
+    # Letters, cases and stems were the interpreter's (ADR 0101). A few cases are corrected, and so
+    # are the classes of regular expressions and the bounds of words.
     KeyChange(
         features.UNICODE_KEYS,
         "unicode",
@@ -108,48 +101,10 @@ KEY_CHANGES: Final = (
             *("tsvector", "tsquery", "ts_", "regex", "substring", "initcap"),
         ),
         operators=("ilike", "~~*", "!~~*", "@@", "similar", "~", "~*", "!~", "!~*"),
-        modules=("ltree", "pg_trgm"),
-        order_options=("-kn-true", "-ks-identic", "-co-phonebk"),
-        values=changed_values.has_later_character,
-    ),
-    KeyChange(
-        features.UNICODE_KEYS,
-        "unicode",
-        modules=("citext",),
+        modules=("citext", "ltree", "pg_trgm"),
         key_types=("citext",),
         operand_types=("citext",),
-        values=changed_values.has_later_case,
-    ),
-    # A few cases are corrected. Text search, trigrams and ``citext`` have always had them right.
-    KeyChange(
-        features.UNICODE_KEYS,
-        "unicode",
-        functions=("lower", "iclike", "icnlike"),
-        operators=("ilike", "~~*", "!~~*"),
-        modules=("ltree",),
-        values=changed_values.has_dotted_capital,
-        is_of_simple_case=True,
-    ),
-    KeyChange(
-        features.UNICODE_KEYS,
-        "unicode",
-        functions=("initcap",),
-        values=changed_values.has_inner_dotted_capital,
-        is_of_simple_case=True,
-    ),
-    KeyChange(
-        features.UNICODE_KEYS,
-        "unicode",
-        functions=("upper", "initcap"),
-        values=changed_values.has_iota_below,
-    ),
-    # So are the classes of regular expressions, and the bounds of words.
-    KeyChange(
-        features.UNICODE_KEYS,
-        "unicode",
-        functions=("regex", "substring", "initcap"),
-        operators=("similar", "~", "~*", "!~", "!~*"),
-        is_of_classes=True,
+        order_options=("-kn-true", "-ks-identic", "-co-phonebk"),
     ),
     # ``.datetime()`` reads more zones.
     KeyChange(
@@ -157,46 +112,24 @@ KEY_CHANGES: Final = (
         "jsonpath",
         functions=("jsonb_path_", "json_exists", "json_value", "json_query"),
         operators=("@?", "@@"),
-        values=changed_values.has_named_zone,
     ),
     # The greatest and the least interval are infinite.
-    KeyChange(
-        features.UNICODE_KEYS,
-        "interval",
-        operand_types=("interval",),
-        values=changed_values.has_infinity,
-    ),
+    KeyChange(features.UNICODE_KEYS, "interval", operand_types=("interval",)),
     # Some predefined collations are corrected.
-    KeyChange(
-        features.UNICODE_KEYS,
-        "order",
-        collations=earlier_order,
-        values=changed_values.is_beyond_ascii,
-    ),
-    # Before Python 3.11.5, the parser kept the punctuation behind some words. No write is refused
-    # for that, because such text is ordinary and most older nodes split it rightly.
+    KeyChange(features.UNICODE_KEYS, "order", collations=earlier_order),
+    # Before Python 3.11.5, the parser kept the punctuation behind some words.
     KeyChange(
         features.STRICT_PARSERS,
         "text search",
         functions=("to_tsvector", "to_tsquery", "ts_headline"),
-        values=lambda _text: False,
     ),
     # Under such a Python, 0.3.0 also took some malformed texts for arrays, such as ``{a,}``.
-    # They fail with 22P02 now, so no write of them is left to refuse.
     KeyChange(
-        features.STRICT_PARSERS,
-        "array",
-        functions=(ARRAY_PARSER, "pg_input_", "populate_record"),
-        values=lambda _text: False,
+        features.STRICT_PARSERS, "array", functions=(ARRAY_PARSER, "pg_input_", "populate_record")
     ),
     # An inlined function lent its collation to its caller, rows ignored those of their fields, and
     # some functions of PostGIS are corrected. An IN from before 0.6.0 compares by its left type.
-    KeyChange(
-        features.CORRECTED_EXPRESSIONS,
-        "expression",
-        functions=(ROW, UNCAST_LIST),
-        values=lambda _text: False,
-    ),
+    KeyChange(features.CORRECTED_EXPRESSIONS, "expression", functions=(ROW, UNCAST_LIST)),
     # Trigrams took some rare combining marks for letters, and others not, unlike the C library.
     # Under its Turkish locales, a regular expression that ignored case confused the four i's.
     KeyChange(
@@ -205,7 +138,6 @@ KEY_CHANGES: Final = (
         functions=(ANY_CASE,),
         operators=("~*", "!~*"),
         modules=("pg_trgm",),
-        values=lambda _text: False,
     ),
 )
 _NEWEST_FIRST: Final = sorted((each.feature for each in KEY_CHANGES), key=lambda f: -f.version)
@@ -226,14 +158,9 @@ def computes_alike(rules: str, table: Table) -> bool:
     return ignored.sub("", rules) == ignored.sub("", key_rules())
 
 
-def first_record(has_feature: Callable[[features.Feature], bool]) -> InputRecord | None:
-    """Return the ``outside_inputs`` of a new object, which the end of its statement completes."""
-    return NO_INPUTS if has_feature(features.KEY_RENEWAL) else None
-
-
 def key_version_for(has_feature: Callable[[features.Feature], bool]) -> int:
-    """Return the ``key_version`` of a new object, to which older nodes may write too."""
-    return next((each.version for each in _NEWEST_FIRST if has_feature(each)), 0)
+    """Return the ``key_version`` of a new object, to which the previous release may write too."""
+    return next(each.version for each in _NEWEST_FIRST if has_feature(each))
 
 
 def last_change_of(function: str, type_names: Iterable[str]) -> int:

@@ -6,7 +6,6 @@ from typing import ClassVar, Final, NamedTuple
 
 import msgspec
 
-from cluster import features
 from sql.catalog.base import AclItem, DatabaseObject, Need
 
 
@@ -25,8 +24,6 @@ class AvailableExtension(NamedTuple):
     """Whether it is in ``sql.extensions``; the others belong to pg_catalog."""
     later: str = ""
     """The versions that came after PostgreSQL 15; see ``modules.Module.update``."""
-    feature: features.Feature | None = None
-    """What CREATE EXTENSION waits for, if older releases lack its module."""
 
     @property
     def versions(self) -> tuple[str, ...]:
@@ -41,7 +38,6 @@ EXTENSIONS: Final = {
         "1.0 1.1 1.2",
         trusted=False,
         later="1.4 1.5",
-        feature=features.MORE_MODULES,
     ),
     "bloom": AvailableExtension(
         "1.0", "bloom access method - signature file based index", trusted=False
@@ -83,10 +79,7 @@ EXTENSIONS: Final = {
         "1.2", "data type for hierarchical tree-like structures", "1.1", later="1.3"
     ),
     "moddatetime": AvailableExtension(
-        "1.0",
-        "functions for tracking last modification time",
-        trusted=False,
-        feature=features.MORE_MODULES,
+        "1.0", "functions for tracking last modification time", trusted=False
     ),
     "pg_cron": AvailableExtension(
         "1.6", "Job scheduler for PostgreSQL", trusted=False, has_module=False
@@ -102,17 +95,12 @@ EXTENSIONS: Final = {
         "1.6", "text similarity measurement and index searching based on trigrams", "1.3 1.4 1.5"
     ),
     "pgcrypto": AvailableExtension("1.3", "cryptographic functions", later="1.4"),
-    "pgstattuple": AvailableExtension(
-        "1.5", "show tuple-level statistics", trusted=False, feature=features.MORE_MODULES
-    ),
+    "pgstattuple": AvailableExtension("1.5", "show tuple-level statistics", trusted=False),
     "plpython3u": AvailableExtension(
         "1.0", "PL/Python3U untrusted procedural language", trusted=False, has_module=False
     ),
     "postgis": AvailableExtension(
-        "3.3.2",
-        "PostGIS geometry and geography spatial types and functions",
-        trusted=False,
-        feature=features.MORE_MODULES,
+        "3.3.2", "PostGIS geometry and geography spatial types and functions", trusted=False
     ),
     "postgres_fdw": AvailableExtension(
         "1.1",
@@ -125,9 +113,7 @@ EXTENSIONS: Final = {
         "1.0", "functions that manipulate whole tables, including crosstab"
     ),
     "tsm_system_rows": AvailableExtension(
-        "1.0",
-        "TABLESAMPLE method which accepts number of rows as a limit",
-        feature=features.MORE_MODULES,
+        "1.0", "TABLESAMPLE method which accepts number of rows as a limit"
     ),
     "unaccent": AvailableExtension("1.1", "text search dictionary that removes accents"),
     "uuid-ossp": AvailableExtension("1.1", "generate universally unique identifiers (UUIDs)"),

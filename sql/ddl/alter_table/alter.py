@@ -72,7 +72,6 @@ from sql.ddl.clauses.options import (
     refuse_for_partitioned,
 )
 from sql.ddl.clauses.places import without_position
-from sql.ddl.distribution.row_layout import with_primary_options
 from sql.ddl.expressions.rewrite import columns_in, has_whole_row
 from sql.ddl.keys.index_classes import index_options
 from sql.ddl.keys.key_renewal import EARLIER_ORDER, reordered
@@ -528,7 +527,9 @@ def _alter_index_options(env: DdlCatalog, found: object, action: SetOptions | Re
     else:
         options = {k: v for k, v in options.items() if k not in action.names}
     if found.definition is None:
-        env.overlay.put(with_primary_options(env, found.table, tuple(options.items())))
+        env.overlay.put(
+            msgspec.structs.replace(found.table, primary_options=tuple(options.items()))
+        )
         return
     changed = msgspec.structs.replace(found.definition, options=tuple(options.items()))
     indexes = tuple(changed if i is found.definition else i for i in found.table.indexes)

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.ast.ddl import ResetOptions, SetOptions
 from sql.catalog.descriptor import Table
 from sql.catalog.options.localities import is_confined
@@ -124,7 +123,6 @@ async def _wanted_home(env: DdlEnvironment, table: Table, wanted: str, *, is_onl
     if wanted == "hash":
         return 0
     if wanted == REPLICATED:
-        env.require_feature(features.TENANTS, "a replicated table")
         return table.home or await env.placement.home_for(table.schema_id, is_required=True)
     if wanted == "auto":
         limit = env.placement.home_table_bytes_max
@@ -152,17 +150,15 @@ async def redistribute(
                 env.locks.require_unused(each, "ALTER TABLE")
     for table_id, move in moves.items():
         each = current(env, table_id)  # Its foreign keys may have followed an earlier one.
-        chosen = as_chosen(env, each, wanted)
+        chosen = as_chosen(each, wanted)
         if table_id in moving and each.partitioning is None:
             await env.rows.require_room(each, move.home)
             new = await put_successor(env, chosen, env.overlay.allocate_id(), move)
             env.rows.keep_snapshot(each)
             await env.rows.rewrite_table(each, new, {})
-        elif move.tenant != tenant_key(each) and env.has_feature(features.TENANTS):
+        elif move.tenant != tenant_key(each):
             await put_successor(env, chosen, env.overlay.allocate_id(), move)
-        elif (
-            changed := replace(chosen, home=move.home, distribute_by=move.tenant.positions)
-        ) != each:
+        elif (changed := replace(chosen, home=move.home)) != each:
             env.overlay.put(changed)
 
 
@@ -175,18 +171,14 @@ def changes_replication(table: Table, wanted: str) -> bool:
     )
 
 
-def as_chosen(env: DdlCatalog, table: Table, wanted: WantedDistribution) -> Table:
+def as_chosen(table: Table, wanted: WantedDistribution) -> Table:
     """Return a table that notes its option, whether it is replicated, and whether it is fixed."""
     if wanted.names_tenant:
         table = with_option(table, wanted.option)
     if not wanted.kind:
         return table
     is_fixed = wanted.kind != "auto" or DISTRIBUTE_BY in dict(table.options)
-    return replace(
-        table,
-        has_fixed_distribution=is_fixed and env.has_feature(features.HOMES),
-        is_replicated=wanted.kind == REPLICATED,
-    )
+    return replace(table, has_fixed_distribution=is_fixed, is_replicated=wanted.kind == REPLICATED)
 
 
 def in_storage(env: DdlCatalog, table: Table, storage_id: int, move: TableMove) -> Table:

@@ -81,7 +81,7 @@ async def alter_object(
                 require_create_schema(env)
                 protect_passwordless(env, found)
             if isinstance(found, Domain):
-                found = with_lasting_names(env, found)
+                found = with_lasting_names(found)
             _put_as(env, replace(found, name=statement.new_name), is_moved=False)
         case SetSchema():
             move_object(env, found, statement.schema)

@@ -169,7 +169,7 @@ async def _rename_relation(env: DdlEnvironment, statement: Rename) -> None:
         refuse_type_name(env, found.schema_id, new, is_new=False)
     await env.locks.lock_table(found.id, "access exclusive")
     if isinstance(found, Table):
-        found = with_lasting_names(env, found)
+        found = with_lasting_names(found)
     renamed = msgspec.structs.replace(found, name=new)
     if isinstance(renamed, Table) and renamed.stored_query is None:
         renamed = map_trees(renamed, lambda node: rename_row(node, found.name, new))
@@ -280,7 +280,7 @@ def _rename_table_column(env: DdlCatalog, table: Table, statement: Rename) -> No
     old, new = statement.sub_name, statement.new_name
     names = [column.name for column in table.visible_columns]
     _check_new_name(table, names, old, new)
-    table = with_lasting_names(env, table)
+    table = with_lasting_names(table)
 
     def fixed(expression: Expression | None) -> Expression | None:
         return None if expression is None else rename_column(expression, old, new)

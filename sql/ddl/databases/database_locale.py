@@ -60,7 +60,7 @@ def with_locale(
     inherited = template.icu_rules if provider == "icu" else None
     rules = options.text("icu_rules") if "icu_rules" in options else inherited
     check_rules(made.icu_name, rules)
-    is_corrected = corrects(env, made.icu_name, rules) if is_empty else template.is_corrected
+    is_corrected = corrects(made.icu_name, rules) if is_empty else template.is_corrected
     made = replace(made, icu_rules=rules, is_corrected=is_corrected)
     actual = actual_version(made)
     return replace(made, recorded_version=options.text("collation_version") or actual)

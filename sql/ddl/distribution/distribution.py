@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.ddl.clauses.options import DISTRIBUTE_BY, DISTRIBUTION, REPLICATED
 from sql.ddl.distribution.localities import refuse_hashing
 from sql.errors import InvalidParameterValue
@@ -42,8 +41,6 @@ async def distributed(env: DdlEnvironment, table: Table) -> Table:
             raise InvalidParameterValue(f"a table with {DISTRIBUTE_BY} cannot be {AT_HOME[given]}")
         given = "hash"
     chosen = given or _fixed_by_parent(env, table) or env.placement.default_distribution
-    if chosen == REPLICATED:
-        env.require_feature(features.TENANTS, "a replicated table")
     home = 0
     if chosen != "hash" and table.foreign is None:
         home = await env.placement.home_for(table.schema_id, is_required=given in AT_HOME)
@@ -55,7 +52,7 @@ async def distributed(env: DdlEnvironment, table: Table) -> Table:
         options=tuple(options.items()),
         home=home,
         is_replicated=is_as_chosen and chosen == REPLICATED,
-        has_fixed_distribution=is_as_chosen and env.has_feature(features.HOMES),
+        has_fixed_distribution=is_as_chosen,
     )
 
 

@@ -1,9 +1,9 @@
 """The option ``distribute_by``: which columns name a row's tenant.
 
 The option says what the user has asked for, and ``Table.distribute_by`` how the present storage
-is hashed. They differ while the option waits for a primary key to make its columns NOT NULL. Below
-``features.TENANTS`` it always waits for one, which must begin with them. A later statement that
-cannot honor the option warns. A column may be nullable if the word NULL follows its name.
+is hashed. They differ while the option waits for a primary key to make its columns NOT NULL. A
+later statement that cannot honor the option warns. A column may be nullable if the word NULL
+follows its name.
 """
 
 from __future__ import annotations
@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.inheritance.partitioned_indexes import all_indexes
 from sql.catalog.keys import has_rowid, identifying_positions, row_identity
@@ -53,7 +52,7 @@ class NamedColumn(NamedTuple):
 
 
 def named_tenant(env: DdlCatalog, table: Table, option: str) -> TenantKey:
-    """Return the columns that a value of the option names. Raises 42703, 42701, 42P16, 55000."""
+    """Return the columns that a value of the option names. Raises 42703, 42701, 42P16."""
     return _tenant_of(env, table, _entries_in(table, option))
 
 
@@ -61,7 +60,6 @@ def _tenant_of(env: DdlCatalog, table: Table, entries: list[NamedColumn]) -> Ten
     columns, nullable = _hashable_columns(env, table, entries), []
     for column, entry in zip(columns, entries, strict=True):
         if entry.is_nullable:
-            env.require_feature(features.NULL_TENANTS, "a nullable tenant column")
             if column.position not in row_identity(table):
                 nullable.append(column.position)
         elif not column.not_null:
@@ -70,14 +68,7 @@ def _tenant_of(env: DdlCatalog, table: Table, entries: list[NamedColumn]) -> Ten
                 detail=f'A row of table "{table.name}" with NULL there would have no tenant.',
                 hint=f"Write {entry} NULL to make such rows one more tenant.",
             )
-    positions = tuple(column.position for column in columns)
-    leads = bool(table.primary_name) and table.clustering_key[: len(positions)] == positions
-    if not leads and not env.has_feature(features.TENANTS):
-        raise InvalidTableDefinition(
-            "distribute_by must name the leading columns of the primary key",
-            detail=f"Other columns need cluster version {features.TENANTS.version}.",
-        )
-    return TenantKey(positions, tuple(nullable))
+    return TenantKey(tuple(column.position for column in columns), tuple(nullable))
 
 
 def _hashable_columns(env: DdlCatalog, table: Table, entries: list[NamedColumn]) -> list[Column]:
@@ -149,14 +140,12 @@ def with_distribution_key(env: DdlCatalog, table: Table, *, may_wait: bool = Fal
 
 
 def altered_tenant(env: DdlCatalog, table: Table, option: str | None) -> TenantKey:
-    """Return the columns to hash after SET, or with None after RESET. Also raises 55000."""
+    """Return the columns to hash after SET, or with None after RESET."""
     present = dict(table.options).get(DISTRIBUTE_BY)
     if option is None:
-        is_reset = present is not None and env.has_feature(features.TENANTS)
-        return NO_TENANT if is_reset else tenant_key(table)
-    if option == present and (table.distribute_by or not env.has_feature(features.TENANTS)):
+        return tenant_key(table) if present is None else NO_TENANT
+    if option == present and table.distribute_by:
         return tenant_key(table)
-    env.require_feature(features.TENANTS, "a change of distribute_by")
     return named_tenant(env, table, option)
 
 

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.catalog.descriptor import Column
 from sql.catalog.inheritance.partitioned_indexes import all_indexes
 from sql.catalog.tenants import (
@@ -39,23 +38,15 @@ def unclustered(env: DdlCatalog, table: Table) -> Table:
 
 
 def _completed(env: DdlCatalog, old: Table, new: Table) -> Table:
-    indexes = [placed_index(env, new, each) for each in new.indexes]
+    indexes = [placed_index(new, each) for each in new.indexes]
     if old.primary_name and not new.primary_name:
         indexes[0] = with_key_version(env, ordered_index(env, new, indexes[0]))
-    return with_primary_options(env, replace(new, indexes=tuple(indexes)), new.primary_options)
+    return replace(new, indexes=tuple(indexes))
 
 
-def with_primary_options(
-    env: DdlCatalog, table: Table, options: tuple[tuple[str, str], ...]
-) -> Table:
-    """Return a table whose clustering primary key has options, if all nodes can store them."""
-    kept = options if options and env.has_feature(features.CLUSTERING_KEY_OPTIONS) else ()
-    return table if kept == table.primary_options else replace(table, primary_options=kept)
-
-
-def placed_index(env: DdlCatalog, table: Table, index: Index) -> Index:
+def placed_index(table: Table, index: Index) -> Index:
     """Return an index that has no entries yet, with their placement (PROTOCOL rule 158)."""
-    follows = index.unique and bool(table.distribute_by) and env.has_feature(features.TENANTS)
+    follows = index.unique and bool(table.distribute_by)
     return index if follows == index.follows_tenant else replace(index, follows_tenant=follows)
 
 

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.catalog.key_versions.former_storages import as_former, former_rows
 
 if TYPE_CHECKING:
@@ -58,10 +57,6 @@ def rewritten(
     if greatest < ValueChange.SAME_VALUES:
         env.rows.keep_snapshot(old)
     if greatest is ValueChange.OTHER:
-        return new
-    if not env.has_feature(features.FORMER_ROWS):
-        # From that version on, older snapshots would find the table empty instead of failing.
-        env.overlay.is_outdated = lambda: env.has_feature(features.FORMER_ROWS)
         return new
     storages = []
     for each in succeeded(env, old, new.storage_id):

@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections import defaultdict
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from cluster import features
 from sql.ast.deparse_names import split_identifiers
 from sql.catalog.derived import derived_from_surroundings
 from sql.catalog.descriptor import Database, Role, Schema, Table
@@ -189,9 +188,6 @@ def why_not_sharded(
         return reason
     if not (found.column.not_null or takes_nulls):
         return f"{found.column.name} may be NULL"
-    if not (found.column.not_null or env.has_feature(features.NULL_TENANTS)):
-        version = features.NULL_TENANTS.version
-        return f"{found.column.name} is nullable, which needs cluster version {version}"
     try:
         named_tenant(env, table, found.option)
     except InvalidTableDefinition as error:

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
 
-from cluster import features
 from sql.ast.deparse_names import quote_identifier
 from sql.catalog.base import Descriptor, Need, TypeDescriptor
 from sql.catalog.descriptor import (
@@ -552,7 +551,7 @@ class DropPlan:
 async def drop_objects(env: DdlEnvironment, roots: list[ObjectAddress], *, cascade: bool) -> None:
     """Drop objects and what goes with them; 2BP01 if that needs ``cascade``."""
     plan = DropPlan(env, roots)
-    if (older := plan.older_casts()) and env.has_feature(features.PINS):
+    if older := plan.older_casts():
         pin_older_casts(env, older)
         plan = DropPlan(env, roots)
     await plan.lock()

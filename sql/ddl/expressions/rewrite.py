@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, TypeVar, cast
 
 import msgspec
 
-from cluster import features
 from sql.ast.node import Node
 from sql.ast.pins import pins_of, with_pins
 from sql.ast.query import (
@@ -89,7 +88,7 @@ def storable(
     named, pins = _pinned(env, expression, bound, table)
     named = with_fixed_times(named, (bound,), env.catalog, env.settings.formats)
     stored = transform(strip_spans(analyzed(named, bound)), change)
-    return with_stored_pins(env, cast("Expression", stored), pins)
+    return with_stored_pins(cast("Expression", stored), pins)
 
 
 def repinned(
@@ -101,13 +100,12 @@ def repinned(
     pins = Pins(
         tuple(dict.fromkeys(casts)), tuple(dict.fromkeys(operator_ids)), old.sees_older_operators
     )
-    return with_stored_pins(env, stored, pins)
+    return with_pins(stored, pins)
 
 
-def with_stored_pins(env: DdlCatalog, expression: Expression, pins: Pins | None) -> Expression:
-    """Return an expression with its pins, if all nodes can read them."""
-    is_kept = pins is not None and (pins.has_newer_cast or env.has_feature(features.PINS))
-    return with_pins(expression, pins) if is_kept else expression
+def with_stored_pins(expression: Expression, pins: Pins | None) -> Expression:
+    """Return an expression with the pins that were recorded for it; with None it keeps its own."""
+    return expression if pins is None else with_pins(expression, pins)
 
 
 def pinned_regclass(env: DdlCatalog, node: Node) -> Node:
@@ -142,7 +140,7 @@ def _pinned(
 ) -> tuple[Expression, Pins | None]:
     """Return what ``pin_routines`` does; without a table the expression may have VALUE."""
     has_casts = bool(env.catalog.user_casts())
-    is_plain = env.has_feature(features.SQL_18) and not any(map(form_of, walk(expression)))
+    is_plain = not any(map(form_of, walk(expression)))
     if isinstance(bound, Const) and not has_casts and is_plain:
         return expression, None
     if table is None:

@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.ast.ddl import CreateSchema
 from sql.catalog.packaging.extension_packages import (
     BundledPackage,
@@ -193,10 +192,6 @@ class _Installer:
     ) -> list[Extension]:
         """Return what a version requires, and check that the role may "create" or "update" it."""
         env, name, control = self._env, package.name, package.control_of(version)
-        if not isinstance(package, BundledPackage) or version in package.known.later.split():
-            env.require_feature(
-                features.SQL_EXTENSIONS, f'version "{version}" of extension "{name}"'
-            )
         required = [await self._required(each, name) for each in control.requires]
         is_trusted = control.trusted and "C" in env.catalog.database_privileges()
         if control.superuser and not (env.catalog.is_superuser or is_trusted):

@@ -14,7 +14,6 @@ from typing import TYPE_CHECKING, cast
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.access import acl
 from sql.ast.deparse_names import quote_identifier
 from sql.ast.routines import CreateRoutine
@@ -68,23 +67,17 @@ async def install_bundled(
 ) -> tuple[int, ...]:
     """Make the objects of a version of a bundled extension, and return their ids."""
     known, mark = EXTENSIONS[name], env.overlay.mark()
-    if known.feature:
-        env.require_feature(known.feature, f'extension "{name}"')
     if known.has_module:
         module, reached = load_module(name), known.versions[: known.versions.index(version) + 1]
         if module.check_installable is not None:
             module.check_installable()
         with _guarded(env, name, schema_id, required):
-            types = [
-                _create_type(env, module, symbol, schema_id)
-                for symbol in module.types
-                if symbol not in module.key_types or env.has_feature(features.SQL_EXTENSIONS)
-            ]
+            types = [_create_type(env, module, symbol, schema_id) for symbol in module.types]
             await run_script(env, ";".join(module.script), execute)
             for later, update in module.updates.items():
                 if later in reached:
                     await run_script(env, update.script, execute)
-                elif update.only_adds and env.has_feature(features.SQL_EXTENSIONS):
+                elif update.only_adds:
                     await _add_early(env, update.script, schema_id, execute, mark)
         _complete_types(env, module, types, mark)
     elif name == "pg_cron":

@@ -9,13 +9,13 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.ast.query import Collate
 from sql.binder.collations.derivation import UNDETERMINED
 from sql.binder.statement import derived_collation
-from sql.catalog.descriptors.collations import earlier_order, locale_of
+from sql.catalog.descriptor import NO_INPUTS
+from sql.catalog.descriptors.collations import locale_of
 from sql.catalog.key_orders import column_equality
-from sql.catalog.key_versions.key_changes import first_record, key_version_for
+from sql.catalog.key_versions.key_changes import key_version_for
 from sql.catalog.lookup.collation_names import collation_name
 from sql.catalog.lookup.row_types import attributes_of, layouts_of
 from sql.ddl.naming.types import check_collation
@@ -76,15 +76,7 @@ def with_collation(
 def _key_locale(env: DdlCatalog, table: Table, key: IndexKey) -> Locale:
     if not collatable(key_type(table, key)):
         return PLAIN
-    return stored_locale(env, key.collation or _own_collation(table, key))
-
-
-def stored_locale(env: DdlCatalog, reference: str) -> Locale:
-    """Return what a collation does, with an order in which every node can make keys."""
-    locale = locale_of(reference, env.catalog.default_locale())
-    earlier = earlier_order(reference)
-    is_held_back = earlier and not env.has_feature(features.CORRECTED_COLLATIONS)
-    return locale._replace(order=earlier) if is_held_back else locale
+    return locale_of(key.collation or _own_collation(table, key), env.catalog.default_locale())
 
 
 def ordered_key(env: DdlCatalog, table: Table, key: IndexKey, *, is_sorted: bool) -> IndexKey:
@@ -123,11 +115,7 @@ def ordered_index(env: DdlCatalog, table: Table, index: Index) -> Index:
 
 def with_key_version(env: DdlCatalog, index: Index) -> Index:
     """Return an index that is about to get all its entries; an older node may still add its own."""
-    return replace(
-        index,
-        key_version=key_version_for(env.has_feature),
-        outside_inputs=first_record(env.has_feature),
-    )
+    return replace(index, key_version=key_version_for(env.has_feature), outside_inputs=NO_INPUTS)
 
 
 def _hidden_collation(env: DdlCatalog, sql_type: SqlType) -> str:

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.catalog.inheritance.hierarchy import members
 from sql.catalog.key_versions.key_changes import UNTRUSTED
 from sql.ddl.keys.key_collations import ordered_key
@@ -47,7 +46,6 @@ def in_present_order(env: DdlCatalog, table: Table) -> Table:
 
 async def reordered(env: DdlEnvironment, table: Table) -> Table:
     """Do as ``in_present_order``, once no writer is left that places rows in the earlier one."""
-    env.require_feature(features.KEY_RENEWAL, "changing the order of a partition key")
     for each in (table, *members(env.overlay.snapshot, table)):
         await env.locks.lock_table(each.id, "access exclusive")
     return in_present_order(env, table)

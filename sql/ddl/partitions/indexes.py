@@ -22,7 +22,6 @@ from sql.catalog.inheritance.partitioned_indexes import (
     partitions_of,
 )
 from sql.catalog.snapshot import IndexPlace
-from sql.ddl.distribution.row_layout import with_primary_options
 from sql.ddl.expressions.comparing import is_same_expression
 from sql.ddl.naming.names import index_column_names, join_column_names
 from sql.ddl.naming.objects import (
@@ -142,7 +141,7 @@ def _add_part(editor: TableEditor, parent: Table, index: Index) -> Index:
     made = next(each for each in all_indexes(editor.table) if each.id not in known)
     editor.table = _with_parent(editor.table, made.id, index.id, options=index.options)
     if made.id == editor.table.primary_id:
-        editor.table = with_primary_options(editor.env, editor.table, index.options)
+        editor.change(primary_options=index.options)
     return made
 
 

@@ -154,7 +154,7 @@ def _stored(env: DdlCatalog, table: Table, node: Expression | None) -> PolicyCon
     assert isinstance(stored, Select)
     condition = transformed(stored, partial(pinned_regclass, env)).where
     assert condition is not None
-    condition = with_stored_pins(env, condition, stored.pins)
+    condition = with_stored_pins(condition, stored.pins)
     return PolicyCondition(condition, tuple(sorted(set(depends_on) - {(table.id, WHOLE)})))
 
 

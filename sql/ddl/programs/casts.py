@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from sql.ast.routines import CreateCast
 from sql.catalog.descriptors.routines import Routine, UserCast
 from sql.ddl.lookup import cast_between, require_either_type
@@ -76,7 +75,7 @@ async def create_cast(env: DdlCatalog, statement: CreateCast) -> None:
             function_id=0 if function is None else function.id,
             context=statement.context,
             method=statement.method,
-            needs_pin=env.has_feature(features.PINS),
+            needs_pin=True,
         )
     )
 

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.ast.routines import AlterOperator, CreateOperator
 from sql.catalog.base import FIRST_USER_ID
 from sql.catalog.descriptors.routines import UserOperator
@@ -92,7 +91,7 @@ async def create_operator(env: DdlEnvironment, statement: CreateOperator) -> Non
         negator_id=0,
         hashes=items.flag("hashes"),
         merges=items.flag("merges") or any(key in items for key in _SORTING),
-        needs_pin=env.has_feature(features.PINS),
+        needs_pin=True,
         **_estimators(env, items),
     )
     _check_abilities(made, items)

@@ -13,10 +13,10 @@ import msgspec
 from sql.ast.query import ColumnRef, Expression
 from sql.binder.scopes.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
-from sql.catalog.descriptor import Column, Index, IndexKey, Schema, Table
+from sql.catalog.descriptor import NO_INPUTS, Column, Index, IndexKey, Schema, Table
 from sql.catalog.descriptors.routines import EventTrigger
 from sql.catalog.inheritance.partitioned_indexes import all_indexes, partitions_of
-from sql.catalog.key_versions.key_changes import first_record, key_version_for
+from sql.catalog.key_versions.key_changes import key_version_for
 from sql.catalog.newer_roles import PG_MAINTAIN
 from sql.catalog.snapshot import IndexPlace
 from sql.catalog.temporary import refuse_other_sessions
@@ -323,7 +323,7 @@ async def _rebuild(
             env.later.steps.append(partial(rebuild_online, table_id, index.id))
             continue
         await env.locks.lock_table(table_id, "share")
-        placed = placed_index(env, table, index)
+        placed = placed_index(table, index)
         table, fresh = await emptied_index(env, table, placed, key_version_for(env.has_feature))
         await env.rows.backfill_index(table, fresh, "REINDEX")
 
@@ -341,7 +341,7 @@ async def emptied_index(
         index_id=table.next_index_id,
         state="public",
         key_version=key_version,
-        outside_inputs=first_record(env.has_feature),
+        outside_inputs=NO_INPUTS,
     )
     new = msgspec.structs.replace(
         table,

@@ -138,7 +138,7 @@ def _stored_condition(
     assert isinstance(stored, Select)
     condition = transformed(stored, partial(pinned_regclass, env)).where
     assert condition is not None
-    return with_stored_pins(env, condition, stored.pins), depends_on
+    return with_stored_pins(condition, stored.pins), depends_on
 
 
 def _stored_action(

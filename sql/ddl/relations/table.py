@@ -27,11 +27,11 @@ from sql.ast.sequences import SequenceOptions
 from sql.binder.collations.derivation import UNDETERMINED
 from sql.catalog.base import NotNull, TypeDescriptor
 from sql.catalog.catalog import VirtualTable
-from sql.catalog.descriptor import Column, Sequence, Table, View, ViewColumn
+from sql.catalog.descriptor import NO_INPUTS, Column, Sequence, Table, View, ViewColumn
 from sql.catalog.descriptors.user_types import Composite
 from sql.catalog.inheritance.identities import shown_column
 from sql.catalog.inheritance.partitioned_indexes import all_indexes
-from sql.catalog.key_versions.key_changes import first_record, key_version_for
+from sql.catalog.key_versions.key_changes import key_version_for
 from sql.catalog.listed.not_nulls import not_nulls_of
 from sql.catalog.lookup.row_types import attributes_in, layouts_of
 from sql.ddl.clauses.options import (
@@ -41,7 +41,7 @@ from sql.ddl.clauses.options import (
 )
 from sql.ddl.distribution.distribution import distributed
 from sql.ddl.distribution.distribution_key import with_first_distribution_key
-from sql.ddl.distribution.row_layout import with_primary_options, with_rowid
+from sql.ddl.distribution.row_layout import with_rowid
 from sql.ddl.expressions.binding import query_columns
 from sql.ddl.naming.names import index_column_names, join_column_names
 from sql.ddl.naming.objects import (
@@ -195,7 +195,7 @@ def new_table(
             temporary_session=env.session_id if is_temporary(env, schema_id) else 0,
             on_commit="" if on_commit == "preserve rows" else on_commit,
             key_version=key_version_for(env.has_feature),
-            outside_inputs=first_record(env.has_feature),
+            outside_inputs=NO_INPUTS,
         ),
     )
 
@@ -511,8 +511,8 @@ class _Builder:
             if index.primary:
                 if keep_comments and self.editor.table.primary_name:
                     self.editor.change(primary_comment=index.comment)
-                if (editor := self.editor).table.primary_name:
-                    editor.table = with_primary_options(editor.env, editor.table, index.options)
+                if self.editor.table.primary_name:
+                    self.editor.change(primary_options=index.options)
                 continue
             keys = tuple(
                 key

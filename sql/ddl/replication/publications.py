@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.ast.publications import AlterPublication, CreatePublication, TableToPublish
 from sql.binder.scopes.scope import SYSTEM_COLUMNS
 from sql.catalog.catalog import VirtualTable
@@ -116,13 +115,13 @@ def _with_options(
         elif name == _VIA_ROOT:
             publication = replace(publication, via_root=items.flag(name))
         elif name == _GENERATED:
-            publication = replace(publication, sends_generated=_sends_generated(env, items))
+            publication = replace(publication, sends_generated=_sends_generated(items))
         else:
             raise SqlSyntaxError(f'unrecognized publication parameter: "{name}"')
     return publication
 
 
-def _sends_generated(env: DdlCatalog, items: DefinitionItems) -> bool:
+def _sends_generated(items: DefinitionItems) -> bool:
     try:
         text = items.text(_GENERATED)
     except SqlSyntaxError:
@@ -134,7 +133,6 @@ def _sends_generated(env: DdlCatalog, items: DefinitionItems) -> bool:
             f'invalid value for publication parameter "{_GENERATED}": "{text}"',
             detail='Valid values are "none" and "stored".',
         )
-    env.require_feature(features.SQL_18, _GENERATED)
     return True
 
 

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from cluster import features
 from sql.catalog.descriptors.subscriptions import Subscription
 from sql.ddl.naming.objects import require_no_block
 from sql.ddl.privileges.owner import require_create_schema
@@ -31,7 +30,6 @@ _OPTIONS: Final = ("connect", "two_phase", *_NEED_CONNECTION, *STORED_OPTIONS)
 
 async def create_subscription(env: DdlEnvironment, statement: CreateSubscription) -> None:
     """Define a subscription, with its origin, its tables and its slot at the publisher."""
-    env.require_feature(features.SUBSCRIPTIONS, "a subscription")
     options = _with_defaults(env, statement.name, read_options(env, statement.options, _OPTIONS))
     connect, create_slot, copy_data = map(options.pop, ("connect", "create_slot", "copy_data"))
     if create_slot:

@@ -24,7 +24,6 @@ from sql.catalog.descriptor import (
 from sql.catalog.inheritance.partitioned_indexes import all_indexes, is_complete
 from sql.catalog.keys import has_rowid
 from sql.ddl.clauses.options import check_options
-from sql.ddl.distribution.row_layout import with_primary_options
 from sql.ddl.expressions.binding import bind_over
 from sql.ddl.expressions.comparing import is_same_expression
 from sql.ddl.expressions.rewrite import columns_in, storable
@@ -259,8 +258,8 @@ def _add_new_key(editor: TableEditor, constraint: UniqueConstraint) -> None:
             primary_name=name,
             primary_id=first,
             primary_include=include,
+            primary_options=options,
         )
-        editor.table = with_primary_options(editor.env, editor.table, options)
         if editor.old is not None:
             _recluster(editor, table)
         return

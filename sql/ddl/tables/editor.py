@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from cluster import features
 from sql.ast.query import StringLiteral
 from sql.ast.walk import walk
 from sql.catalog.inheritance.partitioned_indexes import partition_tree_of
@@ -150,7 +149,7 @@ class TableEditor:
         """Add an index under the table's next index id, with entries for the rows there are."""
         refuse_virtual_index(self.table, index)
         index = with_key_version(self.env, ordered_index(self.env, self.table, index))
-        index = placed_index(self.env, self.table, index)
+        index = placed_index(self.table, index)
         self.change(
             indexes=(*self.table.indexes, index), next_index_id=self.table.next_index_id + 1
         )
@@ -160,7 +159,7 @@ class TableEditor:
     def rebuild_index(self, old: Index, new: Index) -> None:
         """Replace an index by one whose entries look different."""
         new = msgspec.structs.replace(new, index_id=self.table.next_index_id)
-        new = placed_index(self.env, self.table, with_key_version(self.env, new))
+        new = placed_index(self.table, with_key_version(self.env, new))
         self.change(
             indexes=tuple(new if index is old else index for index in self.table.indexes),
             next_index_id=self.table.next_index_id + 1,
@@ -192,9 +191,7 @@ class TableEditor:
         is_new = self.old is not None and position >= len(self.old.columns)
         if constraint.validated and not (column.not_null or (is_new and column.missing_value)):
             self._not_nulls.append(position)
-        is_stored = constraint != implied_not_null(self.table, position) and (
-            constraint.is_explicit or self.env.has_feature(features.SQL_18)
-        )
+        is_stored = constraint != implied_not_null(self.table, position)
         self.change_column(
             position,
             not_null=constraint.validated,

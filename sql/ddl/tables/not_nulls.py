@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.catalog.base import NotNull
 from sql.catalog.descriptor import Table
 from sql.catalog.listed.made_up_names import NAME_BYTES_MAX
@@ -209,6 +208,6 @@ def require_fit_for_key(table: Table, position: int) -> None:
         )
 
 
-def with_lasting_names(env: DdlCatalog, owner: OwnerT) -> OwnerT:
+def with_lasting_names(owner: OwnerT) -> OwnerT:
     """Store the constraints' names, before a name changes that they are made of."""
-    return with_not_nulls(owner, not_nulls_of(owner)) if env.has_feature(features.SQL_18) else owner
+    return with_not_nulls(owner, not_nulls_of(owner))

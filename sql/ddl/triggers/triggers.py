@@ -213,7 +213,7 @@ def _stored_condition(env: DdlCatalog, statement: CreateTrigger, table: Table) -
             _check_reference(statement, table, node)
     stored = with_fixed_times(stored, recorder.literals, env.catalog, env.settings.formats)
     stored = transformed(strip_spans(stored), lambda node: pinned_regclass(env, node))
-    return with_stored_pins(env, stored, recorded_pins(statement.condition, recorder, env.catalog))
+    return with_stored_pins(stored, recorded_pins(statement.condition, recorder, env.catalog))
 
 
 def _check_reference(statement: CreateTrigger, table: Table, node: ColumnRef | Star) -> None:

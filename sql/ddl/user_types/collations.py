@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.ast.collations import CreateCollation, RefreshCollation
 from sql.catalog.descriptors.collations import Collation
 from sql.catalog.lookup.collation_names import actual_version, collation_in, collation_named
@@ -76,7 +75,7 @@ def _defined(env: DdlCatalog, items: DefinitionItems) -> Collation:
         source = collation_named(env.catalog, name_parts(items.name("from")))
         if source.provider == "d":
             raise InvalidObjectDefinition('collation "default" cannot be copied')
-        is_corrected = source.is_corrected and corrects(env, source.icu_name, source.icu_rules)
+        is_corrected = source.is_corrected and corrects(source.icu_name, source.icu_rules)
         return replace(source, is_corrected=is_corrected)
     is_deterministic = "deterministic" not in items or items.flag("deterministic")
     provider = items.text("provider", "libc")
@@ -94,7 +93,7 @@ def _defined(env: DdlCatalog, items: DefinitionItems) -> Collation:
     check_rules(icu_name, rules)
     if icu_name is not None:
         made = replace(made, provider="i", icu_name=icu_name, icu_rules=rules)
-        return replace(made, is_corrected=corrects(env, icu_name, rules))
+        return replace(made, is_corrected=corrects(icu_name, rules))
     if provider == "builtin":
         return replace(made, provider="b", builtin_name=builtin_name(locale))
     collate, ctype = items.text("lc_collate", locale), items.text("lc_ctype", locale)
@@ -108,11 +107,9 @@ def _defined(env: DdlCatalog, items: DefinitionItems) -> Collation:
     return replace(made, collate=collate, ctype=ctype)
 
 
-def corrects(env: DdlCatalog, icu_name: str | None, rules: str | None) -> bool:
-    """Tell whether a new collation or database gets a corrected order, which older nodes lack."""
-    if icu_name is None or not env.has_feature(features.CORRECTED_COLLATIONS):
-        return False
-    return needs_correction(icu_name, rules)
+def corrects(icu_name: str | None, rules: str | None) -> bool:
+    """Tell whether a new collation or database gets a corrected order."""
+    return icu_name is not None and needs_correction(icu_name, rules)
 
 
 def check_rules(icu_name: str | None, rules: str | None) -> None:

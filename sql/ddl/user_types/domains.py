@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from sql.ast.ddl import (
     CheckConstraint,
     DefaultConstraint,
@@ -139,8 +138,7 @@ def _require_first_not_null(env: DdlCatalog, domain: Domain, given: NotNullConst
 def _with_not_null(env: DdlCatalog, domain: Domain, wanted: NotNull) -> Domain:
     if wanted.is_explicit or Change.NOT_NULL_CONSTRAINTS in env.catalog.postgres.changes:
         _require_free(env, domain, wanted.name)
-    is_stored = wanted.name and (wanted.is_explicit or env.has_feature(features.SQL_18))
-    return replace(domain, not_null=True, not_null_constraint=wanted if is_stored else None)
+    return replace(domain, not_null=True, not_null_constraint=wanted if wanted.name else None)
 
 
 async def _made_not_null(env: DdlEnvironment, domain: Domain, name: str) -> Domain:

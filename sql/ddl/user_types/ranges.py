@@ -11,9 +11,9 @@ from msgspec.structs import replace
 
 from sql.ast.query import QualifiedName
 from sql.ast.user_types import CreateRange
+from sql.catalog.descriptors.collations import locale_of
 from sql.catalog.descriptors.user_types import Multirange, Range
 from sql.catalog.listed.made_up_names import NAME_BYTES_MAX, clip
-from sql.ddl.keys.key_collations import stored_locale
 from sql.ddl.keys.operator_classes import check_operator_class
 from sql.ddl.naming.objects import creation_schema, initial_acl
 from sql.ddl.naming.routine_names import (
@@ -73,7 +73,7 @@ async def create_range(env: DdlCatalog, statement: CreateRange) -> None:
     )
     if collatable(subtype):
         collation = made.collation or collation_of_type(subtype)
-        locale = stored_locale(env, collation)
+        locale = locale_of(collation, env.catalog.default_locale())
         made = replace(made, order=locale.order, is_deterministic=locale.is_deterministic)
     env.overlay.put(made)
     schema_id, name = _multirange_name(env, made, options.get("multirange_type_name"))

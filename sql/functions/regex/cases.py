@@ -33,11 +33,6 @@ def cases_between(first: str, last: str, *, is_turkish: bool) -> unicode.Ranges:
     return unicode.joined((ord(each), ord(each)) for each in found if not first <= each <= last)
 
 
-def has_odd_case(char: str) -> bool:
-    """Tell whether the cases of a letter lead to another one, and not back to it."""
-    return char not in (unicode.lower(unicode.upper(char)), unicode.upper(unicode.lower(char)))
-
-
 @cache
 def _letters() -> str:
     ranges = unicode.of_case("lut")

@@ -12,7 +12,7 @@ from typing import Final, Literal
 
 from sql.types.characters import unicode
 
-Classes = Literal["ascii", "libc", "icu", "posix", "unicode", "earlier"]
+Classes = Literal["ascii", "libc", "icu", "posix", "unicode"]
 _BUILTIN: Final = ("posix", "unicode")
 """Those of pg_c_utf8, and of pg_unicode_fast."""
 ESCAPES: Final = frozenset("dswDSW")
@@ -49,14 +49,6 @@ _ASCII: Final = {
     "space": r"\s",
     "upper": "A-Z",
 }
-_EARLIER: Final = {
-    "alpha": r"^\W\d_",
-    "graph": r"^\s\x00-\x1f\x7f-\x9f",
-    "lower": "a-z\xdf-\xf6\xf8-\xff\u0430-\u044f\u0451\u03b1-\u03c9",
-    "print": r"^\x00-\x1f\x7f-\x9f",
-    "punct": _ASCII["punct"] + "\xa1-\xbf",
-    "upper": "A-Z\xc0-\xd6\xd8-\xde\u0410-\u042f\u0401\u0391-\u03a9",
-}
 
 
 @cache
@@ -82,8 +74,6 @@ def class_members(name: str, classes: Classes) -> str | None:
 
 @cache
 def _beyond_ascii(name: str, classes: Classes) -> str:
-    if classes == "earlier" and name in _EARLIER:
-        return _EARLIER[name]
     if classes == "icu" and name in _ICU_CATEGORIES:
         return "".join(unicode.members(unicode.of_category(each)) for each in _ICU_CATEGORIES[name])
     match name:
@@ -141,7 +131,6 @@ def _icu_words() -> unicode.Ranges:
 
 WORDS: Final[dict[Classes, Callable[[], unicode.Ranges]]] = {
     "ascii": unicode.word_characters,
-    "earlier": unicode.word_characters,
     "icu": _icu_words,
     "libc": unicode.libc_word_characters,
     "posix": partial(_builtin, "word", "posix"),

@@ -53,7 +53,7 @@ class RegexFlags:
     @property
     def spells_cases(self) -> bool:
         """Whether the pattern names all cases itself, so that ``re`` must not ignore them."""
-        return self.ignore_case and self.classes not in ("ascii", "earlier")
+        return self.ignore_case and self.classes != "ascii"
 
 
 DEFAULT_FLAGS: Final = RegexFlags()
@@ -67,12 +67,6 @@ class AsciiPattern(str):
 
 class IcuPattern(str):
     """The like under a collation of ICU."""
-
-    __slots__ = ()
-
-
-class EarlierPattern(str):
-    """The like for ``sql.functions.earlier_results``."""
 
     __slots__ = ()
 
@@ -98,7 +92,6 @@ class TurkishPattern(str):
 _CLASSES_BY_TYPE: Final[dict[type, Classes]] = {
     AsciiPattern: "ascii",
     IcuPattern: "icu",
-    EarlierPattern: "earlier",
     PosixPattern: "posix",
     UnicodePattern: "unicode",
 }

@@ -71,7 +71,7 @@ class ShortWrite:
     def __init__(self, node: ModifyNode) -> None:
         target = self._target = node.target
         table = target.table
-        if node.runs_programs or target.foreign or target.exclusions or target.access.fits_earlier:
+        if node.runs_programs or target.foreign or target.exclusions:
             raise NotCompilable
         if may_differ(table) or any(index.deferrable for index in table.indexes):
             raise NotCompilable

@@ -21,12 +21,10 @@ from sql.binder.table_target import default_value, target_table
 from sql.binder.virtual_columns import expanded
 from sql.catalog.descriptor import Index
 from sql.catalog.inheritance.identities import written_column
-from sql.catalog.key_versions.key_changes import outdated_indexes
 from sql.executor.store import IndexEntryMaker, TableAccess
 from sql.functions.builtin import REGISTRY
 from sql.functions.entry_context import EntryContext
 from sql.planner.compiler.codegen import Writer, positions
-from sql.planner.compiler.earlier_keys import EarlierKeys
 from sql.planner.compiler.writer import seal
 from sql.planner.walk import substitute
 
@@ -38,22 +36,17 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
 
 
-def target_access(target: b.TargetTable, catalog: Catalog) -> TableAccess:
+def target_access(target: b.TargetTable) -> TableAccess:
     """Return the access of a table that is written, from its bound index expressions."""
     table = target.table
-    makers, earlier = [], []
+    makers = []
     for index in table.indexes:
         expressions = target.index_expressions.get(index.index_id)
         predicate = target.index_predicates.get(index.index_id)
         if expressions is not None or predicate is not None:
             maker = _maker(target, index, expressions, predicate)
             makers.append(IndexEntryMaker(index.index_id, maker))
-        if index.index_id in outdated_indexes(table):
-            former = EarlierKeys(catalog, table, index)
-            keys = tuple(map(former.expression, expressions or ()))
-            maker = _maker(target, index, keys, predicate and former.expression(predicate))
-            earlier.append(IndexEntryMaker(index.index_id, former.checking_keys(maker)))
-    return TableAccess(table, tuple(makers), tuple(earlier), target.definitions)
+    return TableAccess(table, tuple(makers), target.definitions)
 
 
 def _maker(
@@ -80,11 +73,11 @@ def _maker(
 
 def table_access(catalog: Catalog, table: Table) -> TableAccess:
     """Return the access of a table that is read: with makers if any of its indexes needs them."""
-    if not outdated_indexes(table) and all(
+    if all(
         i.predicate is None and all(k.expression is None for k in i.keys) for i in table.indexes
     ):
         return TableAccess(table)
-    return target_access(bind_target(table, catalog), catalog)
+    return target_access(bind_target(table, catalog))
 
 
 def _as_indexes(table: Table) -> Table:

@@ -162,9 +162,7 @@ def _index_source(
         if at < 0:
             indexed = over_scan(target.index_expressions[index.index_id][0], target, scan)
         predicate = predicate_of(index, target, scan)
-        vector_of = partial(
-            _first_key, dict(target_access(target, planner.catalog).makers)[index.index_id]
-        )
+        vector_of = partial(_first_key, dict(target_access(target).makers)[index.index_id])
     indexed_key = est.unlabelled(indexed)
     is_column = type(key) is type(indexed_key) is b.ColumnVar
     if not (key.id == indexed_key.id if is_column else same_expression(key, indexed_key)):

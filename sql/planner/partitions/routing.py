@@ -8,18 +8,14 @@ from typing import TYPE_CHECKING, cast
 from msgspec.structs import replace
 
 from sql.catalog.descriptor import Index, IndexKey
-from sql.catalog.key_versions.key_changes import has_outdated_placement
 from sql.errors import InsufficientPrivilege
 from sql.executor.writes.routing import Conversion, Division, RowRouter, conversion
 from sql.executor.writes.triggers import picker
 from sql.functions.definitions.partition_constraints import partition_ancestors
-from sql.functions.earlier_results import UnknownEarlierResult
 from sql.functions.partition_bounds import Bounds, bounds_of
-from sql.planner.compiler.tables import bind_target, table_access, target_access
+from sql.planner.compiler.tables import bind_target, target_access
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
     from sql.executor.violations import RowFaults
@@ -66,38 +62,6 @@ class Routers:
         return Division(table, lambda row: compute(convert(row)), find)
 
 
-def has_outdated_ancestor(catalog: Catalog, table: Table) -> bool:
-    """Tell whether older nodes may look elsewhere for the rows of a partition."""
-    above = partition_ancestors(catalog, table) if table.is_partition else ()
-    return any(map(has_outdated_placement, above))
-
-
-def earlier_fit(catalog: Catalog, table: Table) -> Callable[[Row], bool] | None:
-    """Return a partition's ``TableAccess.fits_earlier``."""
-    if table.partitioning is not None or not has_outdated_ancestor(catalog, table):
-        return None
-    levels = []
-    for above in filter(has_outdated_placement, partition_ancestors(catalog, table)):
-        assert above.partitioning is not None
-        stored = replace(above, partitioning=None)
-        access = table_access(catalog, _indexed_by(stored, above.partitioning.keys))
-        for _, make in access.earlier_makers:
-            today = Routers(catalog).division(table, above.id)
-            assert today is not None
-            levels.append((today, cast("Conversion", make), conversion(table, above)))
-
-    def fits(row: Row) -> bool:
-        try:
-            return all(
-                today.find(make(convert(row))) == today.find(today.key_of(row))
-                for today, make, convert in levels
-            )
-        except UnknownEarlierResult:
-            return False
-
-    return fits
-
-
 def _key_function(
     catalog: Catalog, table: Table, keys: tuple[IndexKey, ...], role_id: int
 ) -> Conversion:
@@ -108,7 +72,7 @@ def _key_function(
 
     if target.refusal:
         return refuse
-    (maker,) = target_access(target, catalog).makers
+    (maker,) = target_access(target).makers
     return cast("Conversion", maker.make)
 
 

@@ -30,7 +30,7 @@ from sql.planner.compiler.codegen import Writer, condition_function, positions, 
 from sql.planner.compiler.refusals import exemption_of, with_refusal
 from sql.planner.compiler.tables import table_access, target_access
 from sql.planner.compiler.writer import Compiled, seal
-from sql.planner.partitions.routing import Routers, has_outdated_ancestor
+from sql.planner.partitions.routing import Routers
 from sql.planner.partitions.written_members import changed_columns, row_faults
 from sql.planner.physical import PointPlan, PointRoute
 from sql.planner.point.modification import point_modification
@@ -117,7 +117,7 @@ def point_route(bound: b.BoundStatement, catalog: Catalog) -> PointRoute | None:
 def _needs_operators(plan: b.InsertPlan | b.UpdatePlan | b.DeletePlan, catalog: Catalog) -> bool:
     """Tell whether a statement has triggers or checks that cannot be part of making its row."""
     table, event = plan.target.table, _EVENTS[type(plan)]
-    if table.foreign is not None or may_differ(table) or has_outdated_ancestor(catalog, table):
+    if table.foreign is not None or may_differ(table):
         return True
     if event != "delete" and any(i.operators for i in table.indexes):
         return True
@@ -228,7 +228,7 @@ def _change(plan: Any, catalog: Catalog) -> PointPlan | None:
         "make_key": _key_function(scan, chosen),
         "condition": _condition(rest, scan),
     }
-    access = target_access(plan.target, catalog)
+    access = target_access(plan.target)
     if isinstance(plan, b.DeletePlan):
         project = _project(plan.returning, layout) if plan.columns else None
         return PointPlan(
@@ -365,7 +365,7 @@ def _insert(plan: b.InsertPlan, catalog: Catalog) -> PointPlan | None:
     made = _row_maker(plan.target, catalog, expressions, [], NO_COLUMNS)
     return PointPlan(
         "insert",
-        target_access(plan.target, catalog),
+        target_access(plan.target),
         make_row=made.call,
         project=_project(plan.returning, layout) if plan.columns else None,
         needs_foreign_keys=bool(table.foreign_keys),

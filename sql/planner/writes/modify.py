@@ -59,7 +59,7 @@ from sql.planner.compiler.tables import bind_defaults, bind_target, target_acces
 from sql.planner.compiler.writer import Compiled, seal
 from sql.planner.foreign import note_lock, plan_direct_change, plan_writer
 from sql.planner.guards import policy_function
-from sql.planner.partitions.routing import Routers, earlier_fit
+from sql.planner.partitions.routing import Routers
 from sql.planner.partitions.written_members import TreeMemberCodes, changed_columns, row_faults
 from sql.planner.plan import NOTHING, Planner, Want, code
 from sql.planner.walk import column_ids, used_columns
@@ -144,7 +144,7 @@ class TargetCodes:
         is_routed: bool = False,
     ) -> TargetCode:
         table, catalog = target.table, self._catalog
-        access = target_access(target, catalog)._replace(fits_earlier=earlier_fit(catalog, table))
+        access = target_access(target)
         has_bounds = table.is_partition and table.foreign is None
         router = self._routers_for(target).of(table, faults) if has_bounds else None
         fits = None if router is None else router.fits

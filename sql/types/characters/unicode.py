@@ -88,11 +88,6 @@ def category(char: str) -> str:
     return _value(table.CATEGORIES, char)
 
 
-def has_case(char: str) -> bool:
-    """Tell whether a character is in upper, lower or title case."""
-    return not _value(table.CASES, char).startswith("-")
-
-
 def combining(char: str) -> int:
     """Return the canonical combining class, which never changes once it is assigned."""
     return 0 if category(char) == "Cn" else unicodedata.combining(char)

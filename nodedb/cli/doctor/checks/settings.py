@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.membership.address import is_loopback
 from nodedb.cli.doctor.facts import ClusterFacts
 from nodedb.cli.doctor.findings import CheckList, DoctorFinding, FindingWeight
@@ -72,9 +71,8 @@ def identity_not_pinned(
     cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
     for node in cluster.nodes:
-        can_pin = node.flag("join") and features.PINNED_IDENTITY.is_known_to(node.wire_version or 0)
         is_exempt = any(map(node.flag, ("cluster_id", "cluster_id_file", "insecure")))
-        if len(cluster.nodes) > 1 and can_pin and not is_exempt:
+        if len(cluster.nodes) > 1 and node.flag("join") and not is_exempt:
             yield DoctorFinding(
                 FindingWeight.NOTE,
                 f"node {node.node_id} is not pinned to its cluster: if most nodes lose their "

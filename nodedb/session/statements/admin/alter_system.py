@@ -12,12 +12,9 @@ from __future__ import annotations
 import secrets
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.metadata.command import Batch, Setting
 from cluster.metadata.settings import RELOADED, SYSTEM_PREFIX
 from nodedb.session.context.api import Result
-from nodedb.session.context.assignment import check_cluster_knows
-from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.context.system_defaults import written_defaults
 from nodedb.session.variables.settings import BY_NAME, CHARACTERISTICS, ONLY_IN_CATALOG
 from nodedb.session.variables.variable_values import join_values
@@ -69,7 +66,6 @@ async def alter_system(
         values = dict.fromkeys(written_defaults(node.metadata.cluster))
     else:
         values = {statement.name.lower(): _checked_value(session, statement)}
-    require_feature(node, features.ALTER_SYSTEM, "ALTER SYSTEM")
     if values:
         changes = tuple(Setting(0, SYSTEM_PREFIX + name, text) for name, text in values.items())
         await _propose(node, Batch(changes))
@@ -100,7 +96,6 @@ def _checked_value(session: SessionContext, statement: AlterSystem) -> str | Non
     if "\n" in text:
         raise InvalidParameterValue("parameter value for ALTER SYSTEM must not contain a newline")
     checked = settings.checked(statement.name, text)
-    check_cluster_knows(session, name, text)
     is_of_node = variable is not None and variable.context in ("postmaster", "sighup")
     if is_of_node and name not in _FOLLOWED_BY_NODES:
         raise FeatureNotSupported(

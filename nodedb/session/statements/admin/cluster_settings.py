@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cluster import features
 from cluster.metadata.command import Batch, ClusterVersionBump, Setting
 from cluster.metadata.planned_moves import PLANNED_PREFIX
 from cluster.metadata.reservations import RESERVATION_PREFIX
@@ -27,7 +26,6 @@ from cluster.metadata.settings import (
 from cluster.transport.config import WIRE_VERSION
 from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.session.context.api import Result
-from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.variables.variable_values import join_values
 from nodedb.txn.global_locks.message import CATALOG_COMMIT
 from sql.errors import (
@@ -105,12 +103,10 @@ def _reset_all(session: SessionContext, node_id: int) -> Batch:
     """Reset all settings of the cluster, or of one node, that may be."""
     state = session.node.metadata.cluster
     names = sorted(name for scope, name in state.settings if scope == node_id)
-    can_promise = _can_promise(session)
     return Batch(
         tuple(
             Setting(node_id, name, _default_of(name))
             for name in names
-            if can_promise or name != "election_timeout_min"
             if not name.startswith((SYSTEM_PREFIX, RESERVATION_PREFIX, PLANNED_PREFIX))
             if name not in WRITTEN_BY_NODES and (name not in BY_NAME or not BY_NAME[name].is_fixed)
         )
@@ -138,16 +134,12 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
             span=statement.name_span,
             hint="nodedb_internal.settings lists them.",
         )
-    if _sets_groups_to(statement, 0):
-        require_feature(session.node, features.DISTRIBUTED, "a data group for each process")
-    elif setting.is_fixed and not _keeps_the_only_group(session, statement):
+    if setting.is_fixed and not (
+        _sets_groups_to(statement, 0) or _keeps_the_only_group(session, statement)
+    ):
         raise CantChangeRuntimeParam(
             f'parameter "{setting.name}" cannot be changed after the cluster was created'
         )
-    if setting.name == "election_timeout_min" and not _can_promise(session):
-        require_feature(session.node, features.LEASE_PROMISES, f'changing "{setting.name}"')
-    if setting.name == "backup_location" and statement.values:
-        require_feature(session.node, features.SCHEDULED_BACKUPS, "a schedule of backups")
     if statement.node_id and not setting.per_node:
         raise InvalidParameterValue(f"parameter \"{setting.name}\" is the cluster's, not a node's")
     try:
@@ -167,18 +159,13 @@ def _one_setting(session: SessionContext, statement: AlterCluster) -> Setting:
 
 
 def _keeps_the_only_group(session: SessionContext, statement: AlterCluster) -> bool:
-    """Tell whether it says so in time: before the version is raised, or a second process comes."""
+    """Tell whether it says so in time: before a second process comes."""
     return _sets_groups_to(statement, 1) and not session.node.metadata.cluster.has_several_groups
 
 
 def _sets_groups_to(statement: AlterCluster, count: int) -> bool:
     values = [str(value) for value in statement.values or ()]
     return statement.name.lower() == "num_groups" and values == [str(count)]
-
-
-def _can_promise(session: SessionContext) -> bool:
-    cluster = session.node.metadata.cluster
-    return features.LEASE_PROMISES.is_usable_in(cluster)
 
 
 def _default_of(name: str) -> str | None:

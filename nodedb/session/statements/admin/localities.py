@@ -9,14 +9,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cluster import features
 from cluster.ids import VSHARD_COUNT
 from cluster.membership.localities import tiers_of, voting_machines
 from cluster.membership.spreading import copies_wanted
 from cluster.metadata.reservations import ANYWHERE, LocalityConstraint, reservations
 from cluster.rebalance.reserved import ConstrainedVshards
 from nodedb.backup.catalog.saved import STAGING_DATABASE
-from nodedb.session.context.cluster_version import has_feature, require_feature
 from sql.catalog.descriptor import Database, Schema, Sequence, Table
 from sql.catalog.options.localities import LEADER_LOCALITY, REPLICA_LOCALITY, locality_items
 from sql.errors import InvalidParameterValue, ObjectNotInPrerequisiteState
@@ -49,7 +47,7 @@ def machine_localities(node: NodeContext) -> list[Locality]:
 def can_reserve(node: NodeContext, constraint: LocalityConstraint) -> bool:
     """Tell whether some node with a locality could hold a group for a constraint."""
     has_nodes = any(each and constraint.may_hold(each) for each in machine_localities(node))
-    return constraint != ANYWHERE and has_nodes and has_feature(node, features.LOCALITIES)
+    return constraint != ANYWHERE and has_nodes
 
 
 def databases_of_homes(cluster: ClusterData, catalog: CatalogSnapshot) -> dict[int, int]:
@@ -91,7 +89,6 @@ def constrained_vshards(node: NodeContext) -> ConstrainedVshards:
 
 def check_locality(node: NodeContext, database: Database, name: str) -> None:
     """Refuse a database's new setting ``name`` unless the cluster can meet it (22023, 55000)."""
-    require_feature(node, features.LOCALITIES, f"setting {name}")
     machines, items = machine_localities(node), locality_items(database, name)
     invalid = f'invalid value for parameter "{name}": "{dict(database.settings)[name]}"'
     if not any(map(LocalityConstraint(items).may_lead, machines)):

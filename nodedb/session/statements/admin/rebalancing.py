@@ -17,11 +17,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.spreading import copies_wanted, groups_with_rows, initial_voters_for
 from cluster.metadata.command import Batch, BootstrapGroup, WantVshards
-from cluster.metadata.planned_moves import move_order, planned_vshards, spent_marks
+from cluster.metadata.planned_moves import move_order, planned_vshards
 from cluster.metadata.reservations import ANYWHERE, LocalityConstraint, reservations, reserve
 from cluster.metadata.settings import value_of
 from cluster.rebalance.free_space import FULL_SHARE, Stores, StoreUse, capacity_of
@@ -35,7 +34,6 @@ from nodedb.kv.requests.request import Unanswered
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Interrupts, Runner
 from nodedb.session.context.api import Result, ResultColumn
-from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.context.reports import LoadReport
 from nodedb.session.statements.admin.home_names import UNUSED
 from nodedb.session.statements.admin.localities import (
@@ -148,8 +146,11 @@ async def split(
 ) -> None:
     """Give half of a group's load to an empty group, bootstrapped if need be. Raises 55000."""
     cluster = node.metadata.cluster
-    if not cluster.has_several_groups:
-        _check_second_group(node)
+    if node.transactions.coordination.is_standalone:
+        raise ObjectNotInPrerequisiteState(
+            "a standalone node has one data group",
+            hint="Start it as a member of a cluster, with --join.",
+        )
     if group_id in (reserved := reservations(cluster)):
         raise ObjectNotInPrerequisiteState(
             f"group {group_id} is reserved for {reserved[group_id]}, and is not split"
@@ -161,19 +162,13 @@ async def split(
         raise ObjectNotInPrerequisiteState(f"group {group_id} has vshards that could not be moved")
     taken = {METADATA_GROUP, *cluster.vshard_groups(), *cluster.wanted.values(), *reserved}
     target = next(each for each in count(_goal(node).first_group) if each not in taken)
-    await _give(node, {target: chosen}, like=group_id)
+    await _give(node, {target: chosen})
 
 
-async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]], *, like: int) -> None:
-    """Assign vshards to groups, and bootstrap the groups that are missing. Raises 55000.
-
-    While every node has every group, new ones get the voters of the group ``like``.
-    """
+async def _give(node: NodeContext, shares: dict[int, tuple[int, ...]]) -> None:
+    """Assign vshards to groups, and bootstrap the groups that are missing. Raises 55000."""
     for target in sorted(shares.keys() - node.metadata.cluster.groups.keys()):
-        cluster = node.metadata.cluster
-        voters = cluster.groups[like].voters
-        if features.DISTRIBUTED.is_active(cluster.cluster_version):
-            voters = initial_voters_for(cluster, _absent(node))
+        voters = initial_voters_for(node.metadata.cluster, _absent(node))
         await _order(node, BootstrapGroup(target, voters))
     await _until_led(node, shares)
     for target, vshards in shares.items():
@@ -223,22 +218,10 @@ async def _until_led(node: NodeContext, group_ids: Collection[int]) -> None:
 def _goal(node: NodeContext) -> GroupGoal:
     cluster = node.metadata.cluster
     num_groups = int(value_of("num_groups", cluster.setting("num_groups")))
-    if not features.DISTRIBUTED.is_active(cluster.cluster_version):
-        return GroupGoal(max(num_groups, 1))
     process_count = sum(
         each.state == "active" and each.role != "replica" for each in cluster.nodes.values()
     )
     return goal_for(num_groups, process_count=process_count, copy_count=copies_wanted(cluster))
-
-
-def _check_second_group(node: NodeContext) -> None:
-    """Refuse a second data group if the node or cluster cannot run with two. Raises 55000."""
-    if node.transactions.coordination.is_standalone:
-        raise ObjectNotInPrerequisiteState(
-            "a standalone node has one data group",
-            hint="Start it as a member of a cluster, with --join.",
-        )
-    require_feature(node, features.SECOND_GROUP, "splitting the only data group")
 
 
 def _vshards_of(node: NodeContext, group_id: int) -> tuple[int, ...]:
@@ -306,7 +289,6 @@ class Rebalancer:
         self._goal = self._reached = GroupGoal(1)
         """What was wanted at the last step, and what has been seen to."""
         self._noted = ""
-        self._seen_count = 0
         self._used_percents: dict[int, int] = {}
         """The most that each store has taken since the last round that came with its interval."""
         self._is_planning = False
@@ -324,22 +306,16 @@ class Rebalancer:
         if hopeless := self._hopeless_vshards():
             self._begin(self._give_up(hopeless))
             return
-        if spent := spent_marks(cluster):
-            self._begin(_order(node, spent))
-            return
         self._follow_localities()
         if not seconds or self._is_planning:
             return
         before, self._goal = self._goal, _goal(node)
-        if self._goal != self._reached and features.DISTRIBUTED.is_active(cluster.cluster_version):
+        if self._goal != self._reached:
             if self._goal == before:  # Processes that come together are planned for together.
                 self._begin(self._spread(self._goal))
         elif cluster.has_several_groups and now >= self._planned_at + seconds:
             self._planned_at, self._used_percents = now, node.cluster.used_percents()
-            seen, self._seen_count = self._seen_count, node.statements.latency.count
-            # Where this node runs all statements it knows whether anything has happened.
-            if cluster.is_distributed or seen != self._seen_count:
-                self._begin(self._plan())
+            self._begin(self._plan())
         elif cluster.has_several_groups and not cluster.wanted and (grown := self._grown_stores()):
             self._used_percents |= grown
             self._begin(self._plan(is_for_space=True))
@@ -390,7 +366,7 @@ class Rebalancer:
         """Bring homes into groups that are reserved for them, also with rebalancing turned off."""
         cluster, catalog = self._node.metadata.cluster, self._node.metadata.catalog
         versions = cluster.topology_version, cluster.routing_version, cluster.settings_version
-        state = versions, cluster.cluster_version, cluster.homes, catalog.schema_version
+        state = versions, cluster.homes, catalog.schema_version
         if state == self._settled:
             return
         if reservations(cluster) or constrained_databases(catalog):
@@ -449,7 +425,7 @@ class Rebalancer:
         if shares := self._without_spared(dealt):
             names = ", ".join(map(str, shares))
             self._note(f"{goal.group_count} data groups are to have rows: some move to {names}")
-            await _give(self._node, shares, like=FIRST_DATA_GROUP)
+            await _give(self._node, shares)
         await self._rehouse(goal)
         self._reached = goal
 
@@ -473,8 +449,7 @@ class Rebalancer:
 
     async def _plan(self, *, is_for_space: bool = False) -> None:
         node = self._node
-        if node.metadata.cluster.is_distributed:
-            await self._spread(self._goal)
+        await self._spread(self._goal)
         found = [await report_load(node)]
         if node.colleagues is not None:
             for answer in await node.colleagues.ask("load", Interrupts()):
@@ -510,7 +485,7 @@ def _make_plan(
         stuck=stuck,
     )
     leaders = _leaders(node)
-    stores = _stores(node, found) if cluster.is_distributed else Stores()
+    stores = Stores() if node.transactions.coordination.is_standalone else _stores(node, found)
     loads, moving_count = _loads(node, found), len(cluster.wanted.keys() - stuck)
     return plan(loads, leaders, cpu, moving_count, limits, stores=stores, is_for_space=is_for_space)
 
@@ -569,7 +544,6 @@ async def _want(node: NodeContext, *wishes: WantVshards, is_planned: bool) -> No
 
 
 async def _order(node: NodeContext, command: BootstrapGroup | Batch) -> None:
-    require_feature(node, features.GROUP_CHANGES, "moving vshards")
     index = await node.propose_metadata(command)
     refusal = node.metadata.refusal(index)
     if refusal:

@@ -17,50 +17,31 @@ from contextlib import asynccontextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from nodedb.backup.catalog.saved import STAGING_DATABASE
 from nodedb.kv.locks.table import ROW_EXCLUSIVE
 from nodedb.kv.metadata.claims import claims
 from nodedb.runtime.fibers import own_fiber
 from nodedb.session.context.attachments import Callbacks
-from nodedb.session.context.cluster_version import has_feature, require_feature
 from nodedb.session.execution import constraints
 from nodedb.session.statements.ddl import online_index
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.definition_ceilings import charge_statement
 from nodedb.session.statements.ddl.recorded_inputs import record_inputs
 from nodedb.session.statements.ddl.statement_locks import LookAgain, OutdatedByPause, StatementLocks
-from nodedb.session.variables.newer_variables import FEATURE_OF_VARIABLE
 from sql.catalog.changes import OutOfIds
 from sql.catalog.descriptor import Sequence, Table
-from sql.catalog.descriptors.routines import Routine
 from sql.ddl.alter_table.redistribution import release_side_storages
 from sql.ddl.alter_table.row_changes import follow_row_changes
 from sql.ddl.execute import execute_ddl
 from sql.ddl.tables.sequence_homes import follow_homes
-from sql.ddl.upgrades.newer import (
-    constraint_feature,
-    newer_feature,
-    program_feature,
-    search_feature,
-    standard_domain_feature,
-    stream_feature,
-    table_feature,
-    tailoring_feature,
-    tenant_feature,
-    tool_feature,
-    write_feature,
-)
-from sql.ddl.upgrades.newer_built_ins import application_feature, built_in_feature
-from sql.ddl.upgrades.newer_rights import names_past_reader, rights_feature
+from sql.ddl.upgrades import require_readable
 from sql.errors import InternalError, SerializationFailure
-from sql.system_catalogs.later_names import catalog_feature
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable
 
     from nodedb.kv.metadata.claims import CatalogPair
-    from nodedb.session.context.context import NodeContext, SessionContext
+    from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import AnyDescriptor
     from sql.catalog.snapshot import CatalogSnapshot
 
@@ -117,9 +98,9 @@ async def change_catalog(
                 changed = overlay.changed_since(before)
             if await release_side_storages(environment, changed, overlay.replaced_since(before)):
                 changed = overlay.changed_since(before)
-            if not has_feature(session.node, features.PAST_READERS):
-                for _, after in changed:
-                    _require_versions(session.node, after)
+            for _, after in changed:
+                if after is not None:
+                    require_readable(environment, after)
             await environment.locks.lock_all(claims(changed, overlay.replaced_since(before)))
             if session.ceilings and not environment.has_run_script:
                 await charge_statement(session, before, tag)
@@ -182,45 +163,6 @@ def _in_use(base: CatalogSnapshot, changed: list[CatalogPair]) -> list[CatalogPa
     return [
         (old, new) for old, new in changed if old is None or base.database_of(old) != staging.id
     ]
-
-
-def _require_versions(node: NodeContext, after: AnyDescriptor | None) -> None:
-    """Refuse (55000) a definition that some node of a cluster being upgraded could not read."""
-    if feature := application_feature(after):
-        require_feature(node, features.APPLICATION_OBJECTS, feature)
-    if feature := tenant_feature(after):
-        require_feature(node, features.TENANTS, feature)
-    if feature := stream_feature(after):
-        require_feature(node, features.SUBSCRIPTIONS, feature)
-    if feature := write_feature(after):
-        require_feature(node, features.SQL_18, feature)
-    if feature := standard_domain_feature(after):
-        require_feature(node, features.STANDARD_DOMAINS, feature)
-    if feature := constraint_feature(after):
-        require_feature(node, features.SQL_18, feature)
-    if feature := tailoring_feature(after):
-        require_feature(node, features.CORRECTED_COLLATIONS, feature)
-    if feature := tool_feature(after):
-        require_feature(node, features.TOOL_OBJECTS, feature)
-    if feature := table_feature(after):
-        require_feature(node, features.TABLE_KINDS, feature)
-    if feature := search_feature(after):
-        require_feature(node, features.SEARCH, feature)
-    if feature := program_feature(after):
-        require_feature(node, features.PROGRAMS, feature)
-    if not has_feature(node, features.SQL_18) and (feature := built_in_feature(after)):
-        require_feature(node, features.SQL_18, feature)
-    if feature := newer_feature(after):
-        require_feature(node, features.MORE_TYPES, feature)
-    if isinstance(after, Table) and after.statistics_objects:
-        require_feature(node, features.STATISTICS_OBJECTS, "a statistics object")
-    for name, _ in after.settings if isinstance(after, Routine) else ():
-        if FEATURE_OF_VARIABLE.get(name) is features.SQL_18:
-            require_feature(node, features.SQL_18, f"a routine with SET {name}")
-    if names_past_reader(after):
-        require_feature(node, features.PAST_READERS, 'role "pg_read_past"')
-    if feature := rights_feature(after) or catalog_feature(after):
-        require_feature(node, features.SQL_18, feature)
 
 
 def _fetch_ids(session: SessionContext) -> None:

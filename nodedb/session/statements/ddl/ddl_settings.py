@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from nodedb.runtime.fibers import own_fiber
 from nodedb.session.context.assignment import check_stored
-from nodedb.session.context.cluster_version import has_feature, require_feature
-from nodedb.session.variables.newer_variables import SET_BY_NEWER_DUMPS
 from nodedb.session.variables.settings import BY_NAME
 from nodedb.session.variables.variable_values import join_values
 from sql.ast.deparse_names import split_identifiers
@@ -20,6 +17,9 @@ if TYPE_CHECKING:
     from sql.ast.indexes import OptionValue
     from sql.types.io import FormatContext
     from sql.versions import PostgresVersion
+
+_SET_BY_NEWER_DUMPS: Final = ("transaction_timeout", "check_function_bodies", "xmloption")
+"""pg_dump and pg_restore begin by setting these. The first came with 17, as MAINTAIN did."""
 
 
 class SessionDdlSettings:
@@ -69,8 +69,7 @@ class SessionDdlSettings:
         """Tell whether the session speaks 18, or loads a dump that PostgreSQL 15 would refuse."""
         if Change.CATALOG_SHAPES in self._session.catalog().postgres.changes:
             return True
-        is_newer_dump = all(map(self._session.settings.is_chosen, SET_BY_NEWER_DUMPS))
-        return is_newer_dump and has_feature(self._session.node, features.SQL_18)
+        return all(map(self._session.settings.is_chosen, _SET_BY_NEWER_DUMPS))
 
     def stored_setting(self, name: str, values: tuple[OptionValue, ...] | None) -> tuple[str, str]:
         """Check ALTER ROLE or DATABASE ... SET; return the variable's proper name and its text."""
@@ -83,7 +82,6 @@ class SessionDdlSettings:
         """Do as ``stored_setting`` for a share or a ceiling, which no session can set."""
         text = join_values(name, values)
         self._session.settings.checked(name, text)
-        require_feature(self._session.node, features.SHARES_AND_CEILINGS, name)
         return name, text
 
     def may_store_setting(self, name: str) -> bool:

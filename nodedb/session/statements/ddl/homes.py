@@ -11,11 +11,9 @@ from __future__ import annotations
 from operator import countOf
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.ids import VSHARD_COUNT, VSHARD_LIMIT
 from cluster.metadata.command import CreateHome
 from cluster.metadata.reservations import ANYWHERE, LocalityConstraint
-from nodedb.session.context.cluster_version import has_feature, require_feature
 from nodedb.session.statements.admin.localities import can_reserve, constraint_of
 from nodedb.session.statements.admin.rebalancing import least_loaded_group, reserved_groups
 from sql.access import acl
@@ -45,7 +43,7 @@ def gives_schemas_homes(session: SessionContext, planned: CatalogSnapshot) -> bo
     chosen, database = session.settings.get(HOME_VARIABLE), planned.get(session.database_id)
     if isinstance(database, Database) and not session.settings.is_chosen(HOME_VARIABLE):
         chosen = dict(database.settings).get(HOME_VARIABLE, chosen)
-    return chosen.lower() == "schema" and has_feature(session.node, features.HOMES)
+    return chosen.lower() == "schema"
 
 
 async def home_for(
@@ -61,13 +59,9 @@ async def home_for(
 
     ``pending`` are homes that the transaction is about to use, although it lacks their owners.
     ``restored`` is the constraint of a database that is being restored, unless it has one here.
-    When no home is left, a schema shares its database's. If there is still none, or the cluster
-    version allows none, the result is 0, or with ``is_required`` an error (54000, 55000).
+    When no home is left, a schema shares its database's. If there is still none, the result is 0,
+    or with ``is_required`` an error (54000).
     """
-    if is_required:
-        require_feature(session.node, features.HOMES, "a table at home")
-    if not has_feature(session.node, features.HOMES):
-        return 0
     own = constraint_of(planned.get(schema.database_id))
     constraint = restored if own == ANYWHERE else own
     # A restore goes on, and reports it: the rows must come back even if the locality is lost.

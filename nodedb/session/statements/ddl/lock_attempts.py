@@ -13,11 +13,9 @@ from contextlib import contextmanager, suppress
 from math import ceil
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from nodedb.kv.locks.modes import ACCESS_EXCLUSIVE, TURNSTILE
 from nodedb.kv.metadata.claims import Claim
 from nodedb.runtime.timers import pause_for
-from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.statements.ddl.quiet_moments import oldest_locker
 from nodedb.session.statements.ddl.statement_locks import LookAgain, StatementLocks
 from sql.errors import DeadlockDetected, LockNotAvailable
@@ -103,7 +101,7 @@ class LockAttempts:
         self._began = self._clock.monotonic()
         if self._first_at is None:
             self._first_at = self._began
-        if is_long and has_feature(session.node, features.TURNSTILE):
+        if is_long:
             tables = [each for each in self._claims if _stops_readers(each)]
             if not await self._take([Claim(each.resource, TURNSTILE) for each in tables]):
                 return False
@@ -148,7 +146,7 @@ class LockAttempts:
         for claim in tables:
             while True:
                 seconds = self._clock.monotonic() - closed_at
-                age, locker = await oldest_locker(session, claim.object_id, claim.mode) or (0.0, 0)
+                age, locker = await oldest_locker(session, claim.object_id, claim.mode)
                 if age <= max(seconds, LOOK_SECONDS):
                     break
                 if await waiting_for(session.process_id, {locker}, session.interrupts):
@@ -190,8 +188,7 @@ class LockAttempts:
             return
         claim, began = self._blocked
         seconds = self._clock.monotonic() - began
-        # An older cluster cannot tell, so there each request is longer than the one before.
-        oldest, _ = await oldest_locker(session, claim.object_id, claim.mode) or (0.0, 0)
+        oldest, _ = await oldest_locker(session, claim.object_id, claim.mode)
         if oldest < seconds:
             self._blocked = None
             self.rests_left = min(ceil(self._last_ms / 1000 / REST_SECONDS) - 1, RESTS_MAX)

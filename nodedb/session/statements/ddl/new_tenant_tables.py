@@ -10,8 +10,6 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from cluster import features
-from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.statements.ddl.ddl import change_catalog
 from nodedb.session.variables.settings import BY_NAME
 from nodedb.session.variables.variable_values import canonical
@@ -53,7 +51,7 @@ def tenant_rule(session: SessionContext) -> TenantRule:
 
 async def shard_new_tables(session: SessionContext) -> None:
     """Shard the transaction's own tables that the rule fits by now, and leave the others."""
-    if (rule := tenant_rule(session)).names and has_feature(session.node, features.TENANTS):
+    if (rule := tenant_rule(session)).names:
         await change_catalog(session, partial(_shard, rule), in_block=True)
 
 

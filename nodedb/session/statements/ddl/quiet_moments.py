@@ -9,9 +9,7 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from nodedb.derived.fill.lockers import oldest_here
-from nodedb.session.context.cluster_version import has_feature
 from nodedb.txn.global_locks.ddl_requests import OldestLocker
 
 if TYPE_CHECKING:
@@ -24,15 +22,11 @@ REST_SECONDS_MAX: Final = 300.0
 REST_FACTOR: Final = 4
 
 
-async def oldest_locker(
-    session: SessionContext, table_id: int, mode: int
-) -> tuple[float, int] | None:
+async def oldest_locker(session: SessionContext, table_id: int, mode: int) -> tuple[float, int]:
     """Return the age in seconds and the session of the oldest transaction in a lock's way.
 
-    Both are zero if there is none. An older cluster cannot tell, and gives None.
+    Both are zero if there is none.
     """
-    if not has_feature(session.node, features.OLDEST_LOCKER):
-        return None
     manager, question = session.node.transactions, OldestLocker(table_id, mode, session.process_id)
     answers = await manager.coordination.ask_coordinators(
         question, tuple[float, int], session.interrupts, partial(oldest_here, manager, question)
@@ -51,7 +45,7 @@ class QuietMoments:
         """Return why the lock is not to be asked for now, or an empty string."""
         if session.node.clock.monotonic() < self._rest_until:
             return "transactions keep using the table"
-        seconds, process_id = await oldest_locker(session, table_id, mode) or (0.0, 0)
+        seconds, process_id = await oldest_locker(session, table_id, mode)
         if seconds * 1000 > STALL_MS:
             return f"long transactions use the table, now that of session {process_id}"
         return ""

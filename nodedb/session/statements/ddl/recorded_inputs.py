@@ -6,13 +6,11 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster import features
 from nodedb.kv.locks.modes import SHARE
-from nodedb.session.context.cluster_version import has_feature
-from nodedb.session.execution.differing_inputs import holds_at_least, records_of
+from nodedb.session.execution.differing_inputs import holds_at_least
 from nodedb.session.statements.admin.node_reports import peer_reports
 from sql.catalog.descriptor import Table
-from sql.catalog.key_versions.input_records import awaits_writers, may_differ
+from sql.catalog.key_versions.input_records import InputRecords, awaits_writers, may_differ
 from sql.catalog.key_versions.input_usage import computes_keys, computes_rows
 from sql.catalog.key_versions.outside_inputs import input_name, installed_releases
 
@@ -27,23 +25,19 @@ async def record_inputs(
     session: SessionContext, changed: Iterable[tuple[AnyDescriptor | None, AnyDescriptor | None]]
 ) -> bool:
     """Complete the records of changed tables; tell whether any descriptor was replaced."""
-    node, has_put = session.node, False
+    has_put = False
     for old, new in changed:
-        if (
-            type(new) is not Table
-            or not _computes(new)
-            or not has_feature(node, features.KEY_RENEWAL)
-        ):
+        if type(new) is not Table or not _computes(new):
             continue
         if isinstance(old, Table) and _definition(old) == _definition(new):
             continue
         snapshot = session.block.ensure_overlay().snapshot
-        table = records_of(node, snapshot, new).completed()
+        table = InputRecords(snapshot, new).completed()
         if any(each.state != "public" and not each.is_unbuilt for each in table.indexes):
             table = replace(table, indexes=tuple([await _built(session, i) for i in table.indexes]))
         elif may_differ(table):  # A rewrite, a copy or a restore has made keys as this node does.
             with_constraints = not _has_earlier_writers(session, old)
-            table = records_of(node, snapshot, table).set_aside(with_constraints=with_constraints)
+            table = InputRecords(snapshot, table).set_aside(with_constraints=with_constraints)
         if table is not new and table != new:
             session.block.ensure_overlay().put(table)
             has_put = True
@@ -54,7 +48,7 @@ def _has_earlier_writers(session: SessionContext, old: AnyDescriptor | None) -> 
     """Tell whether writers may still rely on a constraint that was to be set aside before."""
     if not isinstance(old, Table) or holds_at_least(session, old, SHARE):
         return False
-    records = records_of(session.node, session.block.ensure_overlay().snapshot, old)
+    records = InputRecords(session.block.ensure_overlay().snapshot, old)
     return any(map(awaits_writers, records.trusted_wrongly()))
 
 
@@ -74,8 +68,6 @@ async def _built(session: SessionContext, index: Index) -> Index:
     """Mark an index as mixed if a node that differs will write to it during its online build."""
     record, node = index.outside_inputs, session.node
     if index.state == "public" or not (record and record.versions):
-        return index
-    if not has_feature(node, features.KEY_INPUTS):
         return index
     for report in await peer_reports(node, "health", session.interrupts, ()):
         own = (installed_releases().get(input_name(label), "") for label, _ in record.versions)

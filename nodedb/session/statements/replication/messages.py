@@ -7,9 +7,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from cluster import features
 from nodedb.derived.feed.lsn import lsn_of
-from nodedb.session.context.cluster_version import require_feature
 from nodedb.txn.buffer.large_buffer import VSHARD
 from nodedb.txn.commit.recording import add_message, record_changes
 from sql.errors import ReadOnlySqlTransaction
@@ -22,7 +20,6 @@ if TYPE_CHECKING:
 
 async def emit_message(session: SessionContext, message: MessageStep) -> int:
     """Emit a message, and return its LSN; for a transactional one, an LSN that is below it."""
-    require_feature(session.node, features.CHANGE_RECORDS, "pg_logical_emit_message")
     if session.block.read_timestamp:
         raise ReadOnlySqlTransaction("cannot emit a message in a transaction that reads the past")
     if not message.is_transactional:

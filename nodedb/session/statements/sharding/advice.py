@@ -11,8 +11,6 @@ from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from msgspec.structs import replace
 
-from cluster import features
-from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.new_tenant_tables import tenant_rule
 from nodedb.session.statements.ddl.room import table_bytes
@@ -113,7 +111,6 @@ async def _advice(session: SessionContext) -> list[TableAdvice]:
     """Decide about each table. Shared tables come first, so that no tenant has to ask for them."""
     if not (rule := tenant_rule(session)).names:
         return []
-    require_feature(session.node, features.TENANTS, "sharding a database by tenant")
     env = SessionDdlEnvironment(session, in_block=True)
     tables = own_tables(env.catalog.snapshot, session.database_id)
     found = []

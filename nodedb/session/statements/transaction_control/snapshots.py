@@ -15,11 +15,9 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from cluster import features
 from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context.api import Result
 from nodedb.session.context.attachments import Attachment
-from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.context.reports import type_of
 from nodedb.session.execution import older_storages, serving
 from nodedb.txn.snapshots.exported import ExportedSnapshot, SnapshotCatalog, SnapshotFacts
@@ -101,8 +99,8 @@ async def import_snapshot(session: SessionContext, statement: ImportSnapshot) ->
     return Result("SET")
 
 
-async def _find(session: SessionContext, name: str) -> tuple[SnapshotFacts, CatalogSnapshot | None]:
-    """Return a snapshot, with its catalog unless an earlier release keeps that; 22023."""
+async def _find(session: SessionContext, name: str) -> tuple[SnapshotFacts, CatalogSnapshot]:
+    """Return a snapshot with its catalog; 22023."""
     node, parts = session.node, _NAME.fullmatch(name)
     key = (int(parts[1], 16), int(parts[2], 16), int(parts[3])) if parts else ()
     manager = node.transactions
@@ -114,8 +112,7 @@ async def _find(session: SessionContext, name: str) -> tuple[SnapshotFacts, Cata
             if answer.payload is None:
                 silent = f"Node {answer.node_id} does not answer: {answer.reason}."
             elif facts := msgspec.msgpack.decode(answer.payload, type=type_of("snapshot")):
-                catalog = await _fetch_catalog(session, key)
-                if catalog is not None or not has_feature(node, features.EXPORTED_CATALOGS):
+                if (catalog := await _fetch_catalog(session, key)) is not None:
                     return facts, catalog
                 silent = f"Node {answer.node_id} has not sent the snapshot's definitions."
                 break

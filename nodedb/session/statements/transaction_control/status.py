@@ -1,7 +1,6 @@
 """``pg_current_snapshot()`` and ``pg_xact_status``, for the transactions of all processes.
 
-``nodedb.txn.transaction_outcomes`` answers both from stored rows. Below cluster version 14 the
-process that gave a transaction its number remembers the outcome instead.
+``nodedb.txn.transaction_outcomes`` answers both from stored rows.
 """
 
 from __future__ import annotations
@@ -9,7 +8,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.session.context.attachments import TRANSACTION, Attachment
-from sql.types.scalars.snapshots import SnapshotParts
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -25,8 +23,6 @@ class _ShownSnapshot(Attachment):
 async def current_snapshot(session: SessionContext, timestamp: int) -> str:
     """Return the ``pg_snapshot`` of a statement that reads at a timestamp."""
     node, own = session.node, session.block.ensure_transaction(session.query_start)
-    if not node.transactions.ids.are_shared():
-        return SnapshotParts(*node.transactions.snapshot_numbers(own, timestamp)).text()
     shown = session.block.attached.ensure(_ShownSnapshot)
     if not own.is_snapshot or shown.key != (own.id, timestamp):
         parts = await node.outcomes.snapshot(own, timestamp)
@@ -36,9 +32,4 @@ async def current_snapshot(session: SessionContext, timestamp: int) -> str:
 
 async def transaction_status(session: SessionContext, number: int) -> str | None:
     """Return a transaction's status, or None if its outcome is unknown. Errors: 22023, 0A000."""
-    node = session.node
-    if node.transactions.ids.are_shared():
-        return await node.outcomes.status(number, session.interrupts)
-    if node.outcomes.older_status is None:  # One process gives all numbers.
-        return node.transactions.status_of(number)
-    return await node.outcomes.older_status(session, number)
+    return await session.node.outcomes.status(number, session.interrupts)

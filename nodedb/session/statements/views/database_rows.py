@@ -13,9 +13,7 @@ from decimal import Decimal
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from cluster import features
 from nodedb.runtime.clock import sql_timestamp
-from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.context.progress import progress_of
 from nodedb.session.context.reports import DatabaseCounts, LogCounts, ProgressRow
 from nodedb.session.statements.admin.node_reports import reports
@@ -119,7 +117,7 @@ async def _databases(session: SessionContext) -> list[Row]:
     """Return a row for what belongs to no database, then one per database."""
     sums: defaultdict[int, Counter[str]] = defaultdict(Counter)
     resets: defaultdict[int, int] = defaultdict(int)
-    # The argument asks for the last fields, which nodes of earlier releases could not read.
+    # Release 0.6.0 sends the last fields only if there is an argument.
     for report in await reports(session, "databases", report_databases, (1,)):
         for each in report:
             sums[each.database_id].update(dict(zip(_FIRST_COLUMNS, each[1:], strict=False)))
@@ -281,8 +279,6 @@ async def reset_here(node: NodeContext, arguments: tuple[int, ...]) -> None:
 async def reset_everywhere(session: SessionContext, what: int | str) -> None:
     """Have all nodes count anew for an object, 0: for the database; or for a shared view."""
     if isinstance(what, str):
-        if what in ("checkpointer", "io"):
-            require_feature(session.node, features.SQL_18, f"a reset of pg_stat_{what}")
         arguments = 0, SHARED_VIEWS.index(what)
     else:
         arguments = session.database_id, what

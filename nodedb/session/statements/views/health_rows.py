@@ -60,7 +60,6 @@ class _Machine(NamedTuple):
     process_count: int
     told: list[tuple[HealthReport, PeerAnswer]]
     silences: list[str]
-    is_older: bool
     lag: int | None
 
 
@@ -88,13 +87,11 @@ async def _machines(session: SessionContext) -> list[_Machine]:
         ids = [
             each.node_id for each in members if status.node_id in (each.node_id, each.machine_id)
         ]
-        told, silences, is_older = [], [], False
+        told, silences = [], []
         for node_id in ids:
             report, answer = by_id.get(node_id, (None, None))
             if report is not None and answer is not None:
                 told.append((report, answer))
-            elif answer is not None and answer.is_older:
-                is_older = True
             else:
                 words = "has stopped" if answer is None else f"does not answer: {answer.reason}"
                 silences.append((node_id, words))
@@ -104,7 +101,7 @@ async def _machines(session: SessionContext) -> list[_Machine]:
             sentences = [words for _, words in silences[:1]]
         known = [lags[node_id] for node_id in ids if node_id in lags]
         lag = sum(known) if known else None
-        machines.append(_Machine(status, len(ids), told, sentences, is_older, lag))
+        machines.append(_Machine(status, len(ids), told, sentences, lag))
     return machines
 
 
@@ -129,14 +126,12 @@ def _columns(machine: _Machine) -> dict[str, Datum]:
         "address": status.rpc_address,
         "state": status.state,
         "liveness": status.liveness,
-        "answers": bool(vitals) or machine.is_older,
+        "answers": bool(vitals),
         "ready": not reasons,
         "reasons": "; ".join(reasons),
         "processes": machine.process_count,
         "replication_lag_entries": machine.lag,
     }
-    if machine.is_older and not reasons:
-        return columns | {"ready": None, "reasons": "the node runs a release that does not tell"}
     if not vitals:
         return columns
     for names, fold in ((_SUMMED, sum), (_LEAST, min), (_MOST, max)):

@@ -9,13 +9,11 @@ from functools import partial
 from math import ceil
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.runtime.health.disk_activity import disk_figures
 from nodedb.runtime.health.events import merge_events
 from nodedb.runtime.health.history import HISTORY_SECONDS, SAMPLE_SECONDS
 from nodedb.runtime.latency import quantile_ms
-from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.statements.admin.node_reports import Pacer, quick_reports
 from sql.errors import InvalidParameterValue
 from sql.types.times.interval import interval_span, read_interval
@@ -50,9 +48,8 @@ async def node_history_rows(session: SessionContext, span: str = "", step: str =
     seconds = _seconds("FOR", span) if span else HISTORY_SECONDS
     wanted = _seconds("STEP", step) if step else seconds / STEPS_USUAL
     step_us = ceil(wanted / SAMPLE_SECONDS) * SAMPLE_SECONDS * _SECOND_US
-    arguments: tuple[int, ...] = session.node.clock.wall_us() - int(seconds * _SECOND_US), step_us
-    if has_feature(session.node, features.DISK_FIGURES):
-        arguments += (1,)  # It asks for the samples' last field.
+    # Release 0.6.0 sends the samples' last field only if there is a third argument.
+    arguments = session.node.clock.wall_us() - int(seconds * _SECOND_US), step_us, 1
     own = partial(report_samples, arguments=arguments)
     machine_of = session.node.metadata.cluster.machine_of
     steps: dict[tuple[int, int], list[HistorySample]] = {}

@@ -8,7 +8,6 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from cluster import features
 from nodedb.derived.feed.lsn import lsn_of
 from nodedb.session.context.replication_progress import (
     ReplicationProgress,
@@ -24,17 +23,10 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 
-def _knows_slots(node: NodeContext) -> bool:
-    """Tell whether all nodes do: those of an earlier release cannot be asked about them."""
-    cluster = node.metadata.cluster
-    return features.REPLICATION_SLOTS.is_usable_in(cluster)
-
-
 async def slot_rows(session: SessionContext) -> list[Row]:
     """Return the rows of pg_replication_slots."""
     node = session.node
-    if _knows_slots(node):
-        await node.slots.catch_up(session.interrupts)
+    await node.slots.catch_up(session.interrupts)
     slots, found = node.slots.all(), []
     kept, limit = await node.slots.kept_bytes(session.interrupts) if slots else (0, -1)
     for slot in slots:
@@ -75,8 +67,6 @@ async def report_replication(node: NodeContext) -> ReplicationReport:
 
 async def sender_rows(session: SessionContext) -> list[Row]:
     """Return the rows of pg_stat_replication."""
-    if not _knows_slots(session.node):
-        return []
     told = await reports(session, "replication", report_replication)
     senders = {pid: progress for report in told for pid, progress in report.senders.items()}
     found: list[Row] = []

@@ -11,9 +11,7 @@ from operator import add
 from typing import TYPE_CHECKING, Final
 from zlib import crc32
 
-from cluster import features
 from nodedb.runtime.clock import sql_timestamp
-from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.context.reports import (
     CountedStatement,
     CountedText,
@@ -133,11 +131,9 @@ async def report_texts(node: NodeContext, gateway_id: int = 0) -> list[CountedTe
         for entry in statistics.called()
     ]
     found = []
-    # Nodes of earlier releases know no forms, and their counts have to add up with these.
-    is_by_form = not gateway_id and has_feature(node, features.STATEMENT_FORMS)
     for (user_id, database_id, text), entry in called:
         trips = node.transactions.coordination.shown_round_trips(entry.round_trips)
-        account = entry.account if is_by_form else None
+        account = None if gateway_id else entry.account
         shown = text if account is None else account.text
         number = entry.query_id if account is None else account.key[2]
         figures = _times(entry), entry.rows, entry.percentile_ms(), trips
@@ -185,7 +181,7 @@ async def summed_text_rows(session: SessionContext) -> list[Row]:
 async def _counted_texts(session: SessionContext) -> Iterable[_Parts]:
     machine_of = session.node.metadata.cluster.machine_of
     counted: dict[tuple[int, int, int | str], _Parts] = {}
-    # The argument asks for the last field, which nodes of earlier releases could not read.
+    # Release 0.6.0 sends the last field only if there is an argument.
     for report, answer in await quick_reports(session, "texts", report_texts, (1,)):
         machine_id = machine_of(answer.node_id)
         for each in report or ():

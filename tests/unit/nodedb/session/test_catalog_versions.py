@@ -2,9 +2,7 @@
 
 import pytest
 
-from sql.ast.query import QualifiedName
 from sql.system_catalogs import virtual_tables
-from sql.system_catalogs.later_names import catalog_feature
 from sql.system_catalogs.system_columns import system_tables
 from sql.versions import POSTGRES_18
 from tests.unit.nodedb.session.session_world import Sessions
@@ -77,17 +75,3 @@ def test_a_view_selects_the_same_field_of_a_catalogs_row(users):
     old.run("create view v as select (c).relkind from pg_class c where relname = 't'")
     assert new.run("table v") == [("r",)]
     assert ".relkind" in new.run("select pg_get_viewdef('v')")[0][0]
-
-
-@pytest.mark.parametrize(
-    ("query", "feature"),
-    [
-        ("select pid from pg_aios", "view pg_aios"),
-        ("select (select conperiod from pg_constraint c)", "column pg_constraint.conperiod"),
-        ("select conname, conperiod from pg_constraint, t own (conperiod)", ""),
-    ],
-)
-def test_a_view_of_later_names_is_known_to_need_the_upgrade(users, query, feature):
-    old, _ = users
-    old.run(f"create view v as {query}")
-    assert catalog_feature(old.context.catalog().find_relation(QualifiedName("v"))) == feature

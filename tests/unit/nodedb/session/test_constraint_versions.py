@@ -1,12 +1,9 @@
-"""NOT NULL constraints between sessions of 15 and 18, and in a cluster that is being upgraded."""
-
-import sys
+"""NOT NULL constraints between sessions of 15 and 18, and on tables of earlier releases."""
 
 import pytest
 
-from cluster import features
-from nodedb.session.statements.ddl import ddl, ddl_environment, ddl_settings
 from sql.catalog.listed.system_oids import not_null_oid, not_null_owner_ids
+from sql.ddl.tables.editor import TableEditor
 from tests.unit.nodedb.session.session_world import Sessions
 
 NOT_NULLS = "from pg_constraint where contype = 'n' and connamespace = 2200 order by conname"
@@ -20,23 +17,25 @@ def users():
     return old, new
 
 
-def hold_back_the_upgrade(patch):
-    for module in (ddl, ddl_environment, ddl_settings, sys.modules[ddl.require_feature.__module__]):
-        patch.setattr(
-            module,
-            "has_feature",
-            lambda _node, feature: feature.is_active(features.SQL_18.version - 1),
-        )
+def store_no_names(patch):
+    """Do as the releases before cluster version 13, which had only a flag for NOT NULL."""
+    put = TableEditor.put_not_null
+
+    def put_unnamed(editor, position, constraint):
+        put(editor, position, constraint)
+        editor.change_column(position, not_null_constraint=None)
+
+    patch.setattr(TableEditor, "put_not_null", put_unnamed)
 
 
 def test_tables_from_before_the_upgrade_have_lasting_names_and_oids(users):
     old, new = users
     with pytest.MonkeyPatch.context() as patch:
-        hold_back_the_upgrade(patch)
-        old.run("create table first (a int constraint ignored not null, b int)")
-        old.run("alter table first rename to t; create table c () inherits (t)")
+        store_no_names(patch)
+        old.run("create table t (a int constraint ignored not null, b int)")
+        old.run("create table c () inherits (t)")
         old.run("alter table t alter b set not null")
-        old.run("create domain d int constraint ignored not null")
+        old.run("create domain d int not null")
         assert old.fails("insert into c values (1, null)").startswith("23502")
     assert new.run(f"select conname, coninhcount, conislocal {NOT_NULLS}") == [
         ("c_a_not_null", 1, False),
@@ -50,27 +49,6 @@ def test_tables_from_before_the_upgrade_have_lasting_names_and_oids(users):
     assert new.run(f"select oid, conname {NOT_NULLS}") == before
     new.run("alter table u drop constraint t_a_not_null")
     assert old.run("insert into c values (null, 1) returning z") == [(None,)]
-
-
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "alter table t add not null b not valid",
-        "alter table t add constraint named not null b",
-        "alter table t add check (b > 0) not enforced",
-        "alter table t add foreign key (b) references t not enforced",
-        "alter table t add foreign key (b) references t not valid",
-        "comment on constraint t_a_not_null on t is 'kept'",
-        "alter table t add v int generated always as (b)",
-        "alter table t add exclude (a with =)",
-        "create table r (a int4range, b int4range, unique (a, b without overlaps))",
-    ],
-)
-def test_what_older_nodes_would_misread_waits_for_the_upgrade(users, monkeypatch, statement):
-    old, _ = users
-    hold_back_the_upgrade(monkeypatch)
-    old.run("create table t (a int primary key, b int) partition by hash (a)")
-    assert old.fails(statement).endswith(f"needs cluster version {features.SQL_18.version}")
 
 
 def test_a_name_that_15_does_not_show_is_free_there(users):

@@ -2,13 +2,9 @@
 
 import pytest
 
-from cluster import features
 from nodedb.session.context.session_random import SessionRandom
-from sql.ddl.upgrades.newer_built_ins import built_in_feature
-from sql.parser import parse_expression
 from sql.versions import POSTGRES_18
 from tests.unit.nodedb.session.session_world import Sessions
-from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
 
 @pytest.fixture
@@ -144,20 +140,6 @@ def test_a_database_may_have_the_builtin_provider():
 
 
 @pytest.mark.parametrize(
-    ("text", "feature"),
-    [
-        ("random()", ""),
-        ("1 + random(1, 2)", "function random"),
-        ("now() at local", "function timezone"),
-        ("lower('a' collate pg_c_utf8)", "collation pg_c_utf8"),
-        ("xmlserialize(content x as text indent)", "XMLSERIALIZE with INDENT"),
-    ],
-)
-def test_what_an_older_release_lacks_is_found(text, feature):
-    assert built_in_feature(parse_expression(text)) == feature
-
-
-@pytest.mark.parametrize(
     "statement",
     [
         "create index on t (reverse(b))",
@@ -175,13 +157,10 @@ def test_what_an_older_release_lacks_is_found(text, feature):
         "create text search dictionary d (template = snowball, language = estonian)",
     ],
 )
-def test_a_newer_form_of_an_old_name_waits_for_the_upgrade(statement):
+def test_a_newer_form_of_an_old_name_is_stored_under_15(statement):
     user = Sessions().user()
-    hold(user, features.SQL_18.version - 1)
     user.run("create table t (n int default 1, b bytea, w text check (reverse(w) = w))")
-    assert user.fails(statement).endswith(f"needs cluster version {features.SQL_18.version}")
-    hold(user, features.SQL_18.version)
-    user.run(statement)
+    assert user.run(statement).split()[0] == statement.split()[0].upper()
 
 
 def test_estonian_is_listed_under_18_and_hides_nothing_of_a_user(users):

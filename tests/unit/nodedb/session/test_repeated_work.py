@@ -157,7 +157,7 @@ def test_a_new_function_has_no_table_examined_for_outdated_keys() -> None:
 
     def examined() -> int:
         with patch.object(outdated_keys, "InputRecords", wraps=InputRecords) as records:
-            outdated_keys._outdated_tables(sessions.manager.metadata.catalog, has_versions=True)
+            outdated_keys._outdated_tables(sessions.manager.metadata.catalog)
         return records.call_count
 
     examined()

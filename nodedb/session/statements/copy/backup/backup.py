@@ -101,9 +101,8 @@ async def send_backup(session: SessionContext) -> Result:
     sequences = list(catalog.all(Sequence))
     states = await session.node.sequences.read_all(sequences)
     values = [SequenceValue(each.id, *state) for each, state in zip(sequences, states, strict=True)]
-    if manager.ids.are_shared():
-        last_id = await session.node.outcomes.counter.last_value()
-        values.append(SequenceValue(TRANSACTION_STORAGE_ID, last_id, is_called=True))
+    last_id = await session.node.outcomes.counter.last_value()
+    values.append(SequenceValue(TRANSACTION_STORAGE_ID, last_id, is_called=True))
     version = saved_version(session.node.metadata.cluster)
     header = Header(
         format=FORMAT_VERSION,

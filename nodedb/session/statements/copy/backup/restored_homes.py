@@ -15,9 +15,6 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from cluster import features
-from cluster.metadata.reservations import ANYWHERE
-from nodedb.session.context.cluster_version import require_feature
 from nodedb.session.statements.admin.localities import (
     constrained_databases,
     constraint_of,
@@ -56,8 +53,6 @@ async def staged_at_home(
         if old.schema_id not in homes:
             schema = destination(_schema_of(saved, old))
             restored = constraint_of(saved.get(saved.database_of(old)))
-            if restored != ANYWHERE:
-                require_feature(session.node, features.LOCALITIES, "a database with a locality")
             homes[old.schema_id] = await home_for(
                 session,
                 planned,

@@ -51,14 +51,11 @@ from nodedb.session.statements.copy.backup.restored_subscriptions import detach_
 from nodedb.session.statements.copy.backup.restoring_tables import restore_tables
 from nodedb.session.statements.ddl.ddl import change_catalog
 from nodedb.session.statements.transaction_control import committing
-from sql.ast.query import Pinned
 from sql.catalog.descriptor import Database, Sequence, Table, View
-from sql.catalog.descriptors.routines import UserCast
 from sql.catalog.descriptors.schedules import CronSchedule
 from sql.catalog.descriptors.subscriptions import Subscription
 from sql.catalog.key_versions.key_changes import with_trusted_primary_key
 from sql.catalog.lookup.row_types import row_type
-from sql.ddl.expressions.type_use import map_trees
 from sql.errors import (
     BadCopyFileFormat,
     ProgramLimitExceeded,
@@ -70,7 +67,6 @@ if TYPE_CHECKING:
     from nodedb.backup.stream import RestoreRequest
     from nodedb.session.context.context import SessionContext
     from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
-    from sql.ast.node import Node
     from sql.catalog.snapshot import CatalogSnapshot
 
 
@@ -118,8 +114,6 @@ class _RequestIn(CopyIn):
         newest = features.everything_up_to(WIRE_VERSION)
         if not isinstance(request, LoadRows) and not has_feature(session.node, newest):
             saved = decode_saved(request.catalog)
-            if not has_feature(session.node, features.PINS):
-                _require_no_pins(session, saved.snapshot)
             require_feature(session.node, features.everything_up_to(saved.version), "this backup")
         match request:
             case BeginRestore():
@@ -144,24 +138,6 @@ class _RequestIn(CopyIn):
     def fail(self, message: str) -> None:
         """Take the client's refusal to go on."""
         raise QueryCanceled(f"COPY from stdin failed: {message}")
-
-
-def _require_no_pins(session: SessionContext, saved: CatalogSnapshot) -> None:
-    """Refuse (55000) definitions that some node of a cluster being upgraded could not read.
-
-    A statement's pins are in a field that such nodes pass over. This cluster stores them too.
-    """
-    what = "a backup with users' casts or operators"
-
-    def refuse(node: Node) -> Node:
-        if isinstance(node, Pinned):
-            require_feature(session.node, features.PINS, what)
-        return node
-
-    for each in saved.everything():
-        map_trees(each, refuse)
-        if isinstance(each, UserCast) and each.needs_pin:
-            require_feature(session.node, features.PINS, what)
 
 
 def _try(session: SessionContext, request: TryRestore) -> None:

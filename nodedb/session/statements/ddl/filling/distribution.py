@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Final
 
 from msgspec.structs import replace
 
-from cluster import features
 from nodedb.derived.fill.snapshot import SMALL_BYTES
 from nodedb.kv.locks.table import ACCESS_EXCLUSIVE, SHARE_UPDATE_EXCLUSIVE
 from nodedb.kv.metadata.claims import Claim, object_resource
@@ -151,8 +150,7 @@ class OnlineChange:
         if self._keeps_fixed and table.has_fixed_distribution:
             return False
         move = self._move = await wanted_move(env, table, self._wanted, is_online=True)
-        is_resharded = move.tenant != tenant_key(table) and env.has_feature(features.TENANTS)
-        if not is_resharded and (
+        if move.tenant == tenant_key(table) and (
             move.home == table.home
             or table.partitioning is not None
             or await env.placement.stored_bytes(table) <= SMALL_BYTES
@@ -172,7 +170,7 @@ class OnlineChange:
     async def _swap(self, copied: Table, env: SessionDdlEnvironment) -> str:
         table = current(env, copied.id)
         require_as_copied(table, copied)
-        chosen = as_chosen(env, table, self._wanted)
+        chosen = as_chosen(table, self._wanted)
         await put_successor(env, chosen, copied.next_storage_id, self._move)
         env.overlay.statements.append(COMMAND)
         return COMMAND

@@ -10,10 +10,8 @@ from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from cluster import features
 from nodedb.kv.locks.table import ROW_SHARE, SHARE
 from nodedb.kv.metadata.claims import object_resource
-from nodedb.session.context.cluster_version import has_feature
 from nodedb.session.statements.ddl.owners_work import is_owner_asked_for
 from sql.ast import ddl
 from sql.catalog import descriptor
@@ -29,7 +27,6 @@ from sql.planner.walk import called_functions
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator, Sequence
 
-    from cluster.features import Feature
     from nodedb.session.context.context import SessionContext
     from nodedb.session.statements.ddl.filling.rehearsal import NotedRowWork
     from sql.functions.registry import Function
@@ -101,10 +98,6 @@ def is_rehearsed(action: ddl.AlterTableAction) -> bool:
     return isinstance(action, _REHEARSED) or only_distributes(action)
 
 
-def _too_old(feature: Feature) -> Obstacle:
-    return Obstacle(f"The cluster version is below {feature.version}.", "Finish the upgrade first.")
-
-
 def statement_obstacle(
     session: SessionContext, statement: ddl.AlterTable, tables: Sequence[Table], *, is_last: bool
 ) -> Obstacle | None:
@@ -129,8 +122,6 @@ def statement_obstacle(
 
 def session_obstacle(session: SessionContext, tables: Iterable[Table]) -> Obstacle | None:
     """Tell why a session cannot write some tables' rows outside its transaction."""
-    if not has_feature(session.node, features.ONLINE_FILLS):
-        return _too_old(features.ONLINE_FILLS)
     if session.nested is not None:
         return Obstacle(
             "The statement is part of a function, a procedure or a DO block.",
@@ -216,9 +207,6 @@ def _plan_obstacles(work: NotedRowWork) -> Iterator[Obstacle]:
                 "A computed column has a domain as its type, whose checks may call any function.",
                 "Use the domain's base type and a CHECK constraint.",
             )
-        feature = features.FILLS_ACROSS_HOMES
-        if table.home != rows.source.home and not work.env.has_feature(feature):
-            yield _too_old(feature)  # Its backups would not wait for this fill.
         yield from _key_obstacles(work, table)
 
 

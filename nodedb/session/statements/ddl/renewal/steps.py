@@ -19,7 +19,6 @@ from msgspec.structs import replace
 
 from nodedb.runtime.timers import pause_for
 from nodedb.session.execution import admission, tables_in_use
-from nodedb.session.execution.differing_inputs import records_of
 from nodedb.session.statements.ddl.ddl import change_catalog, commit_step, locked_table
 from nodedb.session.statements.ddl.ddl_environment import SessionDdlEnvironment
 from nodedb.session.statements.ddl.lock_modes import LOCK_MODES
@@ -34,7 +33,7 @@ from nodedb.txn.rows.row_locker import not_serializable
 from sql.catalog.descriptor import NO_INPUTS
 from sql.catalog.inheritance.hierarchy import members
 from sql.catalog.key_orders import has_other_library, superseded_collation
-from sql.catalog.key_versions.input_records import awaits_writers
+from sql.catalog.key_versions.input_records import InputRecords, awaits_writers
 from sql.catalog.key_versions.key_changes import (
     KEY_VERSION,
     UNTRUSTED,
@@ -56,7 +55,6 @@ if TYPE_CHECKING:
 
     from nodedb.session.context.context import SessionContext
     from sql.catalog.descriptor import Index, Table
-    from sql.catalog.key_versions.input_records import InputRecords
 
 COMMAND: Final = "REINDEX"
 REWRITES_MAX: Final = 3
@@ -117,7 +115,7 @@ class TableRenewal:
         await self._commit(_AGAINST_DDL, distrust, lock_ms)
 
     def _records(self, table: Table) -> InputRecords:
-        return records_of(self._session.node, self._session.catalog().all_databases, table)
+        return InputRecords(self._session.catalog().all_databases, table)
 
     async def run(
         self,

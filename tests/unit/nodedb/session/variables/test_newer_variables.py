@@ -1,12 +1,8 @@
 """What nodes of other releases are told of a session's variables."""
 
 from types import SimpleNamespace
-from typing import Any, cast
-
-import pytest
 
 from cluster import features
-from nodedb.runtime.config.node_facts import NODE_FACTS
 from nodedb.session.variables.newer_variables import (
     FEATURE_OF_VARIABLE,
     known_everywhere,
@@ -14,26 +10,28 @@ from nodedb.session.variables.newer_variables import (
 )
 from nodedb.session.variables.settings import BY_NAME
 
-FACTS = dict.fromkeys(NODE_FACTS, "x")
-CERTIFICATES = {"ssl_cert_file", "ssl_key_file", "ssl_ca_file"}
+DEFAULTS = {"nodedb.strategies": "x", "nodedb.home": "schema", "auto_explain.log_format": "xml"}
+OF_THE_PREVIOUS_RELEASE = """
+as_of_system_time blocking_rewrites columns compiled_plans distribute_also_by distribute_by
+distribute_nullable distribution forwarding home inject_retry_errors leader_locality
+max_database_size max_query_memory max_schedule_runs max_schedules max_statement_time
+max_temp_file_size postgres_version queue_timeout read_consistency replica_locality
+replica_reads run_as_owner statistics_window weight
+"""
 
 
-def cluster(version: int, cluster_id: int = 1) -> Any:
-    return cast("Any", SimpleNamespace(cluster_id=cluster_id, cluster_version=version))
+def cluster(version, cluster_id="a member"):
+    return SimpleNamespace(cluster_id=cluster_id, cluster_version=version)
 
 
-@pytest.mark.parametrize("version", range(1, features.SERVER_VARIABLES.version))
-def test_an_older_release_is_not_told_of_what_it_does_not_know(version: int) -> None:
-    told = known_everywhere({**FACTS, "auto_explain.log_format": "xml"}, cluster(version))
-    assert FACTS.keys() - told.keys() == CERTIFICATES
-    assert "auto_explain.log_format" in told
+def test_the_previous_release_is_not_told_of_what_it_does_not_know() -> None:
+    told = known_everywhere(DEFAULTS, cluster(features.STRATEGY_MODES.version - 1))
+    assert DEFAULTS.keys() - told.keys() == {"nodedb.strategies"}
 
 
-@pytest.mark.parametrize(
-    "where", [cluster(features.SERVER_VARIABLES.version), cluster(0, cluster_id=0)]
-)
-def test_others_are_told_of_all(where: Any) -> None:
-    assert known_everywhere(FACTS, where) == FACTS
+def test_others_are_told_of_all() -> None:
+    for where in (cluster(features.STRATEGY_MODES.version), cluster(1, cluster_id="")):
+        assert known_everywhere(DEFAULTS, where) == DEFAULTS
 
 
 def test_what_a_newer_release_tells_of_is_left_out() -> None:
@@ -43,19 +41,6 @@ def test_what_a_newer_release_tells_of_is_left_out() -> None:
     }
 
 
-def test_a_release_without_homes_is_not_told_of_their_variables() -> None:
-    defaults = {"nodedb.distribution": "hash", "nodedb.home": "schema"}
-    assert known_everywhere(defaults, cluster(10)) == {}
-    assert known_everywhere(defaults, cluster(11)) == defaults
-
-
-def test_a_release_without_statement_costs_is_not_told_of_their_window() -> None:
-    defaults = {"nodedb.statistics_window": "300"}
-    assert known_everywhere(defaults, cluster(13)) == {}
-    assert known_everywhere(defaults, cluster(14)) == defaults
-
-
 def test_a_new_variable_of_nodedb_waits_for_a_feature() -> None:
     without = {name for name in BY_NAME if name.startswith("nodedb.")} - FEATURE_OF_VARIABLE.keys()
-    of_the_first_releases = "as_of_system_time columns inject_retry_errors read_consistency"
-    assert without == {f"nodedb.{name}" for name in of_the_first_releases.split()}
+    assert without == {f"nodedb.{name}" for name in OF_THE_PREVIOUS_RELEASE.split()}

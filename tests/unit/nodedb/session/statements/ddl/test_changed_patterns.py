@@ -5,10 +5,10 @@ import pytest
 from sql.catalog.key_versions.outside_inputs import OUTSIDE_INPUTS
 from sql.functions.regex import translate as regex_translate
 from sql.types.characters import unicode
+from tests.unit.nodedb.session.earlier_definitions import define_at
 from tests.unit.nodedb.session.session_world import Sessions
 from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import OUTDATED, begin_renewal
 from tests.unit.nodedb.session.statements.ddl.test_outside_inputs import index_ids, restart
-from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
 WORD = r"substring(s from '\w+')"
 FUNCTIONS = """
@@ -18,18 +18,17 @@ CREATE FUNCTION doubled(t text) RETURNS text IMMUTABLE LANGUAGE plpgsql
     AS $$ BEGIN RETURN t || t; END $$"""
 
 
-def test_only_indexes_that_may_match_patterns_wait_for_version_20() -> None:
+def test_only_indexes_of_version_19_that_may_match_patterns_are_outdated() -> None:
     user = Sessions().user()
-    hold(user, 19)
     concerned = (
         *(WORD, "s ~ 'a'", "s !~* 'a'", "s SIMILAR TO 'a'", "regexp_count(s, 'a')", "initcap(s)"),
         *("matches(s)", """jsonb_path_exists(j, '$ ? (@ like_regex "a")')""", "j @@ s::jsonpath"),
-        "doubled(s)",  # Any function of a user waits for version 22.
+        "doubled(s)",  # Any function of a user may use what version 22 has changed.
     )
     others = ("substring(s, 1, 2)", "s LIKE 'a'", "jsonb_path_exists(j, '$.a')")
-    user.run(f"{FUNCTIONS}; CREATE TABLE t (s text, j jsonb)")
+    define_at(19, user, f"{FUNCTIONS}; CREATE TABLE t (s text, j jsonb)")
     for number, key in enumerate((*concerned, *others)):
-        user.run(f"CREATE INDEX i{number:02} ON t (({key}))")
+        define_at(19, user, f"CREATE INDEX i{number:02} ON t (({key}))")
     assert sorted(user.run(OUTDATED)) == [(f"i{n:02}",) for n in range(len(concerned))]
 
 

@@ -46,7 +46,7 @@ def test_an_outdated_index_is_unused_until_it_is_rebuilt(user: User, what: str) 
 
 
 def test_a_node_writes_only_once_its_peers_have_stopped_reading(user: User) -> None:
-    user.context.node.transactions.cluster_version = lambda: 15
+    user.context.node.transactions.cluster_version = lambda: 22
     assert user.fails("INSERT INTO word VALUES (4, 'd')").startswith("55000")
     OutdatedKeys(user.sessions.manager, lambda: False).run()
     user.pass_time(1)

@@ -2,10 +2,9 @@
 
 import pytest
 
-from cluster import features
 from sql.types.locales.icu import library_keys, sort_keys
+from tests.unit.nodedb.session.earlier_definitions import define_at
 from tests.unit.nodedb.session.session_world import Sessions
-from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
 EARLIER = """
 CREATE COLLATION own (provider = icu, locale = 'el-u-ks-level2', deterministic = false);
@@ -23,9 +22,7 @@ RIGHT, AS_BEFORE = [("β",), ("z",), ("ϣ",)], [("β",), ("ϣ",), ("z",)]
 @pytest.fixture
 def user():
     made = Sessions().user()
-    hold(made, features.CORRECTED_COLLATIONS.version - 1)
-    made.run(EARLIER)
-    hold(made, features.CORRECTED_COLLATIONS.version)
+    define_at(13, made, EARLIER)
     return made
 
 

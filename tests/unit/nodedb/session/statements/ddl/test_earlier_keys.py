@@ -1,4 +1,4 @@
-"""A key that an earlier release computes otherwise gives the right answer or an error."""
+"""A key that an earlier release has computed otherwise gives the right answer or an error."""
 
 from collections.abc import Iterator
 
@@ -12,89 +12,24 @@ from sql.catalog.key_versions.key_changes import outdated_indexes
 from sql.errors import SerializationFailure
 from sql.functions.programs import INDEX_CALLER
 from sql.types.characters import unicode, unicode_table
+from tests.unit.nodedb.session.earlier_definitions import define_at
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import alerts, begin_renewal
-from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
 BIG, SMALL = "\ua7cc", "\ua7cd"
-ORDINARY = "Größe Привет İstanbul Şile 書 😀 \U0001fa77"
-FUNCTIONS = r"""CREATE EXTENSION citext; CREATE EXTENSION pg_trgm;
-CREATE FUNCTION slug(t text) RETURNS text IMMUTABLE LANGUAGE plpgsql
-    AS $$BEGIN RETURN upper(regexp_replace(substring(t, 1, 99), '\W+', '-', 'g')); END$$;
-CREATE FUNCTION cut(t text, p text) RETURNS text IMMUTABLE LANGUAGE plpgsql
-    AS $$BEGIN RETURN regexp_replace(t, p, ''); END$$"""
 
 
 @pytest.fixture
 def user() -> Iterator[User]:
     made = Sessions().user()
-    hold(made, 9)
-    made.context.node.transactions.cluster_version = lambda: 9
     before = INDEX_CALLER.set(made.session.index_caller)
     yield made
     INDEX_CALLER.reset(before)
 
 
-def beside_older(user: User, *, is_so: bool = True) -> None:
-    user.context.node.transactions.has_member_without = lambda _feature: is_so
-
-
 def state(user: User, text: str) -> str:
     error = user.start(text).error
     return error.sqlstate if error else ""
-
-
-@pytest.mark.quick_sample(1)
-@pytest.mark.parametrize(
-    ("key", "taken", "refused"),
-    [
-        ("v ILIKE ANY ('{i%,j%}')", "Émile", "İpek"),
-        ("v::citext", "İpek", BIG),
-        ("to_tsvector('simple', v)", ORDINARY + " किताब foo-bar-1", BIG),
-        ('lower(v COLLATE "tr-x-icu")', ORDINARY, BIG),
-        ('initcap(v COLLATE "de-x-icu")', ORDINARY, BIG),
-        ("slug(v)", ORDINARY, "x²"),
-        ('slug(v COLLATE "el-x-icu")', ORDINARY, BIG),
-        ('slug(v COLLATE "C")', "a b", "é"),
-        ("cut(v, '[^a-z]')", ORDINARY + "²", BIG),
-        ("cut(v, '[[:upper:]]')", "Größe", "Şile"),
-        ("cut(v, '(?i)[a-z]')", "Größe", "k\u0131z"),
-        ("cut(v, '(?i)[[:upper:]]')", "Grün", "書"),
-        ("cut(left(v, 1), substr(v, 2))", r"³\s", r"²\w"),
-        ("v::jsonb @? '$.datetime()'", '"é"', '"01:02:03Z"'),
-        (r"""v::jsonb @@ '$ like_regex "\\w"'""", '"01:02:03Z"', '"²"'),
-        (r"regexp_replace(v, '\d', '')", "a\uff11", "a"),
-        (r"regexp_replace(v, '\d', '')", "a", "a\uff11"),
-    ],
-)
-def test_only_what_older_nodes_could_miss_is_refused(user, key, taken, refused) -> None:
-    user.run(f"{FUNCTIONS}; CREATE TABLE t (v text); CREATE UNIQUE INDEX ON t (({key}))")
-    beside_older(user)
-    user.run(f"INSERT INTO t VALUES ('{taken}')")
-    assert state(user, f"INSERT INTO t VALUES ('{refused}')") == "55000"
-    beside_older(user, is_so=False)
-    user.run(f"INSERT INTO t VALUES ('{refused}')")
-
-
-def test_ordinary_text_has_kept_its_trigrams(user: User) -> None:
-    user.run(f"{FUNCTIONS}; CREATE TABLE t (v text); CREATE INDEX ON t USING gin (v gin_trgm_ops)")
-    beside_older(user)
-    assert [state(user, f"INSERT INTO t VALUES ('{v}')") for v in (ORDINARY, BIG)] == ["", "55000"]
-
-
-def test_a_row_goes_only_where_older_nodes_look_for_it(user: User) -> None:
-    user.run("""CREATE TABLE t (v text) PARTITION BY LIST (lower(v));
-        CREATE TABLE listed PARTITION OF t FOR VALUES IN ('ipek');
-        CREATE TABLE others PARTITION OF t DEFAULT""")
-    assert state(user, "CREATE UNIQUE INDEX ON t (lower(v))") == "0A000"
-    beside_older(user)
-    user.run("INSERT INTO t VALUES ('Ipek'), ('İlker')")
-    for name in ("t", "listed", "others"):
-        assert state(user, f"UPDATE t SET v = 'İpek' WHERE v IN (TABLE {name})") == "55000"
-    for name in ("t", "listed") * 3:
-        assert state(user, f"INSERT INTO {name} VALUES ('İpek')") == "55000"
-    beside_older(user, is_so=False)
-    user.run("INSERT INTO t VALUES ('İpek')")
 
 
 def trust_in_index(user: User) -> tuple[bool, bool]:
@@ -104,13 +39,13 @@ def trust_in_index(user: User) -> tuple[bool, bool]:
 
 
 def test_a_renamed_type_leaves_its_index_outdated(user: User) -> None:
-    user.run("CREATE EXTENSION citext; CREATE TABLE t (k citext UNIQUE)")
+    define_at(9, user, "CREATE EXTENSION citext; CREATE TABLE t (k citext UNIQUE)")
     user.run("ALTER TYPE citext RENAME TO other; ALTER TABLE t ADD n int")
     assert trust_in_index(user) == (False, False)
 
 
 def test_readers_and_writers_agree_on_an_index_that_a_new_version_shares(user: User) -> None:
-    user.run("CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (k e UNIQUE)")
+    define_at(9, user, "CREATE TYPE e AS ENUM ('a'); CREATE TABLE t (k e UNIQUE)")
     assert trust_in_index(user) == (True, True)
     user.run("ALTER TYPE e RENAME TO citext; COMMENT ON TABLE t IS 'changed'")
     readers, writers = trust_in_index(user)
@@ -118,7 +53,9 @@ def test_readers_and_writers_agree_on_an_index_that_a_new_version_shares(user: U
 
 
 def store_as_python_314(user: User, *, is_duplicated: bool = False) -> None:
-    user.run("CREATE EXTENSION citext; CREATE TABLE t (k citext PRIMARY KEY, n int UNIQUE)")
+    define_at(
+        9, user, "CREATE EXTENSION citext; CREATE TABLE t (k citext PRIMARY KEY, n int UNIQUE)"
+    )
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(outdated_row_keys, "LATER_CASES", frozenset())
         if is_duplicated:

@@ -10,7 +10,6 @@ from cluster.metadata.command import CreateHome
 from cluster.metadata.data import ClusterData, GroupRecord, joined_ranges
 from cluster.metadata.routing import create_home
 from nodedb.kv.keys import HEADER, HEADER_BYTES, prefix_range, storage_prefix
-from nodedb.session.statements.ddl import homes
 from nodedb.txn.encoding.table_codec import TableCodec
 from nodedb.txn.rows import storage_copy
 from nodedb.txn.rows.writes.long_writes import references_in
@@ -60,13 +59,6 @@ def an_emptied_group_gets_no_home(_user: User) -> bool:
     return not cluster.homes
 
 
-def an_upgrading_cluster_gets_no_home(user: User) -> bool:
-    cluster = user.context.node.metadata.cluster
-    cluster.cluster_id, cluster.cluster_version = "upgrading", 10
-    user.run(TABLE)
-    return not cluster.homes
-
-
 def ask_the_owner(patch: pytest.MonkeyPatch, user: User) -> None:
     begin, cluster = TableCodec.__init__, user.context.node.metadata.cluster
 
@@ -89,10 +81,6 @@ def ignore_moves_to_come(patch: pytest.MonkeyPatch, _user: User) -> None:
     patch.setattr(ClusterData, "groups_for_homes", ClusterData.groups_with_vshards)
 
 
-def ignore_the_version(patch: pytest.MonkeyPatch, _user: User) -> None:
-    patch.setattr(homes, "has_feature", lambda _node, _feature: True)
-
-
 @pytest.mark.parametrize(
     ("holds", "plant"),
     [
@@ -100,7 +88,6 @@ def ignore_the_version(patch: pytest.MonkeyPatch, _user: User) -> None:
         (a_copy_is_in_its_own_home, keep_the_templates_home),
         (a_copy_is_in_its_own_home, keep_the_references),
         (an_emptied_group_gets_no_home, ignore_moves_to_come),
-        (an_upgrading_cluster_gets_no_home, ignore_the_version),
     ],
 )
 def test_a_scene_holds_but_not_with_its_canary(

@@ -10,7 +10,7 @@ from cluster.metadata.outcome import APPLIED, CommandRefused
 from cluster.metadata.routing import create_home
 from cluster.metadata.state import ClusterState
 from nodedb.session.statements.ddl import homes
-from sql.catalog.descriptor import Schema, Table
+from sql.catalog.descriptor import Table
 from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import InvalidParameterValue
 from tests.unit.nodedb.session.session_world import Sessions, User
@@ -107,17 +107,6 @@ def test_without_any_home_a_table_is_hashed_unless_it_insists(
     user.run("CREATE TABLE t (a int)")
     assert placed(user) == {"t": (0, False)}
     assert user.fails("CREATE TABLE u (a int) WITH (distribution = 'home')").startswith("54000")
-
-
-def test_nothing_of_homes_is_stored_below_their_version(user: User) -> None:
-    metadata = user.context.node.metadata
-    metadata.cluster.cluster_id, metadata.cluster.cluster_version = "upgrading", 10
-    user.run("SET nodedb.home = schema; CREATE SCHEMA s; CREATE TABLE s.t (a int)")
-    user.run("CREATE TABLE u (a int) WITH (distribution = 'hash')")
-    assert user.fails("CREATE TABLE v (a int) WITH (distribution = 'home')").startswith("55000")
-    assert placed(user) == {"t": (0, False), "u": (0, False)}
-    assert not metadata.cluster.homes
-    assert not any(schema.has_own_home for schema in metadata.catalog.all(Schema))
 
 
 @pytest.fixture

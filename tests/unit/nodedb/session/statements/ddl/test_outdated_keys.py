@@ -8,16 +8,15 @@ import re
 
 import pytest
 
-from cluster import features
 from nodedb.kv.changes import change_log
 from nodedb.runtime.held_up import HeldUpWork
 from nodedb.server.cron.outdated_keys import OutdatedKeys
-from nodedb.session.execution.differing_inputs import records_of
 from nodedb.txn.rows.writes import key_directory, outdated_entries
 from sql.catalog.descriptor import Table
+from sql.catalog.key_versions.input_records import InputRecords
 from sql.catalog.key_versions.key_changes import KEY_VERSION
+from tests.unit.nodedb.session.earlier_definitions import define_at, hold
 from tests.unit.nodedb.session.session_world import Sessions, User
-from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
 KEY = "CREATE OR REPLACE FUNCTION k(n int) RETURNS int IMMUTABLE RETURN "
 OUTDATED = "SELECT index_name FROM nodedb_internal.outdated_indexes"
@@ -36,26 +35,39 @@ def alerts(user: User) -> list[str]:
 
 
 def is_trusted_wrongly(user: User) -> bool:
-    node = user.context.node
-    catalog = node.metadata.catalog
-    return any(records_of(node, catalog, each).trusted_wrongly() for each in catalog.all(Table))
+    catalog = user.context.node.metadata.catalog
+    return any(InputRecords(catalog, each).trusted_wrongly() for each in catalog.all(Table))
 
 
 @pytest.fixture
 def user() -> User:
     made = Sessions().user()
-    hold(made, 9)
-    made.run(f"""{KEY} n + 1; CREATE TABLE t (id int PRIMARY KEY, v int);
+    define_at(
+        9,
+        made,
+        f"""{KEY} n + 1; CREATE TABLE t (id int PRIMARY KEY, v int);
         CREATE UNIQUE INDEX by_key ON t (k(v)); INSERT INTO t VALUES (1, 1), (2, 2), (3, 13);
-        {KEY} n % 10; SET enable_seqscan = off""")
+        {KEY} n % 10; SET enable_seqscan = off""",
+    )
     return made
 
 
 def test_indexes_that_no_change_concerns_stay_in_use(user: User) -> None:
-    user.run("""CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE w (s text, m mood, i interval);
+    define_at(
+        9,
+        user,
+        """CREATE TYPE mood AS ENUM ('ok'); CREATE TABLE w (s text, m mood, i interval);
         CREATE INDEX ON w (s, i, (s::int + 1), substring(s, 1, 2))
-            WHERE s LIKE 'a%' AND m = 'ok'::mood""")
+            WHERE s LIKE 'a%' AND m = 'ok'::mood""",
+    )
     assert user.run(OUTDATED) == [("by_key",)]
+
+
+def test_reindex_renews_an_earlier_index(user: User) -> None:
+    define_at(9, user, "DROP TABLE t; CREATE TABLE w (s text); CREATE INDEX upper ON w (upper(s))")
+    assert user.run(OUTDATED) == [("upper",)]
+    user.run("REINDEX DATABASE nodedb")
+    assert user.run(OUTDATED) == []
 
 
 @pytest.mark.parametrize(
@@ -71,10 +83,12 @@ def test_indexes_that_no_change_concerns_stay_in_use(user: User) -> None:
     ],
 )
 def test_version_14_may_have_split_words_otherwise(user, definition, is_outdated) -> None:
-    hold(user, 14)
-    user.run(f"""DROP TABLE t; CREATE TABLE w (s text, j jsonb, words tsvector);
-        CREATE INDEX earlier ON w {definition}""")
-    hold(user, KEY_VERSION)
+    define_at(
+        14,
+        user,
+        f"""DROP TABLE t; CREATE TABLE w (s text, j jsonb, words tsvector);
+        CREATE INDEX earlier ON w {definition}""",
+    )
     user.run(f"CREATE INDEX later ON w {definition}")
     assert user.run(OUTDATED) == [("earlier",)] * is_outdated
     # All nodes know of the change, so none has to lock the table to tell the others.
@@ -139,11 +153,13 @@ def test_version_21_had_other_letters_and_turkish_cases(user, definition, is_out
     ],
 )
 def test_version_14_may_have_read_malformed_arrays(user, definition, is_outdated) -> None:
-    hold(user, 14)
-    user.run(f"""DROP TABLE t; CREATE DOMAIN tags AS text[];
+    define_at(
+        14,
+        user,
+        f"""DROP TABLE t; CREATE DOMAIN tags AS text[];
         CREATE TABLE w (s text, j jsonb, texts text[], numbers int[], tagged tags);
-        CREATE INDEX earlier ON w {definition}""")
-    hold(user, KEY_VERSION)
+        CREATE INDEX earlier ON w {definition}""",
+    )
     user.run(f"CREATE INDEX later ON w {definition}")
     assert user.run(OUTDATED) == [("earlier",)] * is_outdated
     begin_renewal(user)
@@ -169,10 +185,13 @@ def test_version_14_may_have_read_malformed_arrays(user, definition, is_outdated
     ],
 )
 def test_a_row_with_a_malformed_array_can_be_mended(user, monkeypatch, definition, alert) -> None:
-    hold(user, 14)
-    user.run(f"""DROP TABLE t; CREATE DOMAIN tags AS text[];
+    define_at(
+        14,
+        user,
+        f"""DROP TABLE t; CREATE DOMAIN tags AS text[];
         CREATE DOMAIN listed AS text CHECK (VALUE::text[] <> '{{}}');
-        CREATE TABLE w {definition}""")
+        CREATE TABLE w {definition}""",
+    )
     with monkeypatch.context() as earlier:
         earlier.setattr("sql.types.array._BARE", EARLIER_ARRAY)
         user.run("INSERT INTO w VALUES ('{a,}'), ('{b,}'), ('{c}')")
@@ -187,8 +206,7 @@ def test_a_row_with_a_malformed_array_can_be_mended(user, monkeypatch, definitio
 
 
 def test_a_malformed_array_under_an_exclusion_constraint_can_be_deleted(user, monkeypatch) -> None:
-    hold(user, 14)
-    user.run("DROP TABLE t; CREATE TABLE w (v text, EXCLUDE ((v::text[]) WITH =))")
+    define_at(14, user, "DROP TABLE t; CREATE TABLE w (v text, EXCLUDE ((v::text[]) WITH =))")
     with monkeypatch.context() as earlier:
         earlier.setattr("sql.types.array._BARE", EARLIER_ARRAY)
         user.run("INSERT INTO w VALUES ('{a,}')")
@@ -203,7 +221,6 @@ def test_a_malformed_array_under_an_exclusion_constraint_can_be_deleted(user, mo
 @pytest.mark.quick_sample(1)
 @pytest.mark.parametrize("seed", range(4))
 def test_random_writes_answer_as_with_a_current_index(user: User, seed: int) -> None:
-    hold(user, KEY_VERSION)
     user.run("CREATE TABLE model (LIKE t INCLUDING ALL); INSERT INTO model TABLE t")
     assert user.run(OUTDATED) == [("by_key",)]
     chance = random.Random(seed)
@@ -260,10 +277,14 @@ def test_a_duplicate_that_leaves_does_not_free_the_key_of_one_that_stays(user: U
 
 
 def test_what_a_check_writes_during_renewal_is_undone(user: User) -> None:
-    user.run("""CREATE TABLE calls (n int);
+    define_at(
+        9,
+        user,
+        """CREATE TABLE calls (n int);
         CREATE FUNCTION noted(n int) RETURNS bool LANGUAGE sql
             AS 'INSERT INTO calls VALUES (n) RETURNING (SELECT count(*) < 2 FROM calls)';
-        CREATE TABLE checked (n int CHECK (noted(n))); INSERT INTO checked VALUES (1), (2)""")
+        CREATE TABLE checked (n int CHECK (noted(n))); INSERT INTO checked VALUES (1), (2)""",
+    )
     begin_renewal(user)
     user.pass_time(10)
     assert "break the check" in alerts(user)[0]
@@ -271,17 +292,24 @@ def test_what_a_check_writes_during_renewal_is_undone(user: User) -> None:
 
 
 def test_an_outdated_check_does_not_vouch_for_a_new_partition(user: User) -> None:
-    user.run(f"""CREATE TABLE part (v int CHECK (k(v) IS NOT NULL AND k(v) = 1));
-        INSERT INTO part VALUES (11); {KEY} n % 100""")
-    hold(user, KEY_VERSION)
+    define_at(
+        9,
+        user,
+        f"""CREATE TABLE part (v int CHECK (k(v) IS NOT NULL AND k(v) = 1));
+        INSERT INTO part VALUES (11); {KEY} n % 100""",
+    )
     user.run("CREATE TABLE whole (v int) PARTITION BY LIST (k(v))")
     attach = "ALTER TABLE whole ATTACH PARTITION part FOR VALUES IN (1)"
     assert user.fails(attach).startswith("23514")
 
 
 def test_an_index_that_slows_writers_is_renewed_first(user: User) -> None:
-    user.run("""DROP INDEX by_key; CREATE INDEX plain ON t (k(v));
-        CREATE TABLE later (v int); CREATE UNIQUE INDEX ON later (k(v))""")
+    define_at(
+        9,
+        user,
+        """DROP INDEX by_key; CREATE INDEX plain ON t (k(v));
+        CREATE TABLE later (v int); CREATE UNIQUE INDEX ON later (k(v))""",
+    )
     user.sessions.user().run("BEGIN; SELECT FROM t FOR UPDATE")
     begin_renewal(user)
     assert user.run(OUTDATED) == [("plain",)]
@@ -318,7 +346,7 @@ def test_renewal_always_gives_way_and_reports_it(user: User) -> None:
 
 def test_renewal_stalls_no_writer_behind_a_long_one(user: User) -> None:
     user.sessions.user().run("BEGIN; INSERT INTO t VALUES (5, 5)")
-    begin_renewal(user, features.OLDEST_LOCKER.version)
+    begin_renewal(user)
     for _ in range(40):
         assert user.start("DELETE FROM t WHERE id = 9").result() == "DELETE 0"
         user.pass_time(0.5)
@@ -416,9 +444,13 @@ def test_constraints_under_another_collation_library(monkeypatch, timing: str) -
 
 @pytest.mark.parametrize("size", [300, 3000])
 def test_a_write_looks_at_few_rows_whatever_the_table_has(user, monkeypatch, size: int) -> None:
-    user.run(f"""CREATE TABLE mail (id serial PRIMARY KEY, address text);
+    define_at(
+        9,
+        user,
+        f"""CREATE TABLE mail (id serial PRIMARY KEY, address text);
         INSERT INTO mail (address) SELECT 'A' || generate_series(1, {size});
-        CREATE UNIQUE INDEX ON mail (lower(address)); INSERT INTO mail VALUES (0, '')""")
+        CREATE UNIQUE INDEX ON mail (lower(address)); INSERT INTO mail VALUES (0, '')""",
+    )
     upsert = """INSERT INTO mail (address) SELECT 'a' || generate_series({}, {})
         ON CONFLICT DO NOTHING"""
     user.run(upsert.format(1, 1))
@@ -461,8 +493,12 @@ def test_directories_share_one_bound(user: User, monkeypatch) -> None:
     monkeypatch.setattr(key_directory, "cache_bytes_max", lambda _memory: 35_000)
     kept = user.sessions.manager.transactions.key_directories
     for name in "abcd":
-        user.run(f"""CREATE TABLE {name} AS SELECT 'A' || generate_series(1, 100) AS v;
-            CREATE UNIQUE INDEX ON {name} (lower(v))""")
+        define_at(
+            9,
+            user,
+            f"""CREATE TABLE {name} AS SELECT 'A' || generate_series(1, 100) AS v;
+            CREATE UNIQUE INDEX ON {name} (lower(v))""",
+        )
     for name in "abcdac":
         assert user.fails(f"INSERT INTO {name} VALUES ('a7')").startswith("23505")
         assert 0 < sum(each.byte_count for each in kept.values()) <= 35_000
@@ -470,7 +506,9 @@ def test_directories_share_one_bound(user: User, monkeypatch) -> None:
 
 
 def test_a_key_is_found_in_a_long_value(user: User) -> None:
-    user.run("CREATE TABLE pages (body text); CREATE UNIQUE INDEX ON pages (md5(lower(body)))")
+    define_at(
+        9, user, "CREATE TABLE pages (body text); CREATE UNIQUE INDEX ON pages (md5(lower(body)))"
+    )
     insert = "INSERT INTO pages VALUES (repeat('A', 2000000)) ON CONFLICT DO NOTHING"
     assert user.run(f"{insert}; {insert}") == user.run(insert) == "INSERT 0 0"
 

@@ -11,6 +11,7 @@ from sql.catalog.key_versions.key_changes import computes_alike, key_rules
 from sql.catalog.key_versions.outside_inputs import OUTSIDE_INPUTS, OutsideInput
 from sql.errors import ExclusionViolation, LockNotAvailable
 from sql.types.times import timezone
+from tests.unit.nodedb.session.earlier_definitions import define_at, hold
 from tests.unit.nodedb.session.session_world import Sessions, User
 from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import (
     OUTDATED,
@@ -18,7 +19,6 @@ from tests.unit.nodedb.session.statements.ddl.test_outdated_keys import (
     begin_renewal,
     is_trusted_wrongly,
 )
-from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 from tests.unit.nodedb.txn.simulation import Task
 
 LOCAL = "(at AT TIME ZONE 'America/Vancouver')"
@@ -119,12 +119,15 @@ def test_an_index_records_geos_and_proj_only_if_it_computes_with_them(user: User
 
 @pytest.mark.parametrize("version", [14, 19, 20])
 def test_only_indexes_with_other_keys_are_rebuilt(user: User, reinstall, version: int) -> None:
-    hold(user, version)
-    user.run(f"""CREATE TABLE t (id int PRIMARY KEY, at timestamptz);
+    define_at(
+        version,
+        user,
+        f"""CREATE TABLE t (id int PRIMARY KEY, at timestamptz);
         CREATE UNIQUE INDEX moved ON t ({LOCAL}); CREATE INDEX summer ON t ({LOCAL}) WHERE id = 2;
         CREATE INDEX tokyo ON t USING gin ((ARRAY[at AT TIME ZONE 'Asia/Tokyo']));
         CREATE INDEX utc ON t ((at AT TIME ZONE 'UTC'));
-        INSERT INTO t VALUES (1, {WINTER}), (2, {SUMMER})""")
+        INSERT INTO t VALUES (1, {WINTER}), (2, {SUMMER})""",
+    )
     before, look_up = index_ids(user), f"SELECT id FROM t WHERE {LOCAL} = '2026-12-01 13:00'"
     reinstall()
     assert user.run(OUTDATED) == [("moved",), ("summer",)] + [("tokyo",)] * (version < 20)
@@ -139,9 +142,9 @@ def test_only_indexes_with_other_keys_are_rebuilt(user: User, reinstall, version
 
 
 def test_the_renewal_of_unknown_inputs_waits_for_the_cluster_version(user, monkeypatch) -> None:
-    hold(user, 19)
+    hold(user, 21)
     with monkeypatch.context() as earlier:
-        earlier.setattr("sql.ddl.keys.key_collations.first_record", lambda _has_feature: None)
+        earlier.setattr("sql.ddl.keys.key_collations.NO_INPUTS", None)
         earlier.setattr("nodedb.session.statements.ddl.recorded_inputs.may_differ", lambda _: False)
         user.run(f"""{FUNCTION.format("f")} RETURN {LOCAL};
             CREATE FUNCTION g(s text) RETURNS text IMMUTABLE RETURN lower(s);
@@ -302,11 +305,14 @@ def test_each_input_is_one_declaration(user, monkeypatch, name: str, definition:
 
 @pytest.mark.parametrize("word", ["sars-cov-", "a.com:", "/usr/lib/", "a.@b.com", "1.e5"])
 def test_an_alert_names_a_column_with_an_earlier_parsers_words(user: User, word: str) -> None:
-    hold(user, 14)
-    user.run(f"""CREATE TABLE t (id int PRIMARY KEY, body text, words tsvector);
+    define_at(
+        14,
+        user,
+        f"""CREATE TABLE t (id int PRIMARY KEY, body text, words tsvector);
         INSERT INTO t VALUES (1, '{word} a.com/b-c- a.com/d/', array_to_tsvector('{{{word}}}'));
         CREATE TRIGGER fill BEFORE UPDATE ON t FOR EACH ROW
-            EXECUTE FUNCTION tsvector_update_trigger(words, 'pg_catalog.english', body)""")
+            EXECUTE FUNCTION tsvector_update_trigger(words, 'pg_catalog.english', body)""",
+    )
     begin_renewal(user)
     assert "table public.t have words in column words" in alerts(user)[0]
     user.run("UPDATE t SET body = body")
@@ -337,7 +343,7 @@ def open_writer(user: User) -> User:
     ],
 )
 def test_only_a_constraint_waits_for_earlier_writers(user, reinstall, definition: str) -> None:
-    hold(user, 20)
+    hold(user, 21)
     user.run(f"CREATE TABLE t {definition}")
     reinstall()
     assert is_trusted_wrongly(user)
@@ -361,7 +367,7 @@ def test_only_a_constraint_waits_for_earlier_writers(user, reinstall, definition
     ],
 )
 def test_a_write_that_makes_no_key_is_not_refused(user, reinstall, write: str, is_refused) -> None:
-    hold(user, 20)
+    hold(user, 21)
     user.run(f"""CREATE TABLE other (at timestamptz); CREATE TABLE parent (id int PRIMARY KEY);
         CREATE TABLE t (id int PRIMARY KEY REFERENCES parent ON DELETE CASCADE,
             at timestamptz CHECK ({LOCAL} > '2000-01-01'), live bool, note text);
@@ -386,8 +392,7 @@ def test_a_write_that_makes_no_key_is_not_refused(user, reinstall, write: str, i
 def test_writers_of_an_exclusion_constraint_meet_under_other_zones(
     user, reinstall, version
 ) -> None:
-    hold(user, version)
-    user.run(f"CREATE TABLE t (at timestamptz, EXCLUDE ({LOCAL} WITH =))")
+    define_at(version, user, f"CREATE TABLE t (at timestamptz, EXCLUDE ({LOCAL} WITH =))")
     first, write = user.sessions.user(), f"INSERT INTO t VALUES ({WINTER})"
     reinstall()
     OutdatedKeys(user.sessions.manager, lambda: False).run()

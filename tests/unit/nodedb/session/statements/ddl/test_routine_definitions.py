@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import pytest
 
-from cluster import features
 from sql.ast.node import ObjectDdl
 from sql.ddl.execute import _HANDLERS
 from sql.ddl.programs.routine_arguments import ARGUMENTS_MAX
@@ -119,48 +118,3 @@ def test_arguments_are_limited(user: User) -> None:
     arguments = "int" + ", int" * (ARGUMENTS_MAX - 1)
     user.run(f"CREATE FUNCTION g({arguments}) RETURNS int RETURN 1")
     assert user.fails(f"CREATE FUNCTION g({arguments}, int) RETURNS int RETURN 1")[:5] == "54023"
-
-
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "CREATE PROCEDURE p() LANGUAGE sql AS ''",
-        "CREATE AGGREGATE total(int) (sfunc = int4pl, stype = int)",
-        "CREATE OPERATOR ## (rightarg = int, function = int4um)",
-        "CREATE CAST (text AS e) WITH INOUT",
-        "CREATE DOMAIN d AS int",
-        "CREATE TYPE c AS (a int)",
-        "CREATE TABLE u (whole t[])",
-        "CREATE TABLE u (whole pg_namespace, name refcursor)",
-        "CREATE VIEW v AS SELECT NULL::t IS NULL AS b",
-        "CREATE RULE r AS ON DELETE TO t DO INSTEAD NOTHING",
-        "CREATE TRIGGER g BEFORE UPDATE ON t FOR ROW"
-        " EXECUTE FUNCTION suppress_redundant_updates_trigger()",
-        "ALTER TABLE t DISABLE TRIGGER ALL",
-        "REVOKE USAGE ON LANGUAGE sql FROM PUBLIC",
-    ],
-)
-def test_older_nodes_get_nothing_that_they_cannot_read(user: User, statement: str) -> None:
-    cluster = user.context.node.metadata.cluster
-    cluster.cluster_id, cluster.cluster_version = "upgrading", features.PROGRAMS.version - 1
-    user.run("CREATE TABLE plain (a e[] DEFAULT '{}', b serial CHECK (abs(b) > 0))")
-    assert user.fails(statement).endswith("needs cluster version 8")
-    cluster.cluster_version = features.PROGRAMS.version
-    user.run(statement)
-
-
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "CREATE TABLE u (names information_schema.sql_identifier[])",
-        "CREATE VIEW v AS SELECT 1::information_schema.cardinal_number > 0 AS b",
-        "CREATE DOMAIN d AS information_schema.yes_or_no",
-        "CREATE FUNCTION g(information_schema.time_stamp) RETURNS int RETURN 1",
-    ],
-)
-def test_older_nodes_get_no_domain_of_information_schema(user: User, statement: str) -> None:
-    cluster = user.context.node.metadata.cluster
-    cluster.cluster_id, cluster.cluster_version = "upgrading", 9
-    assert user.fails(statement).endswith("needs cluster version 10")
-    cluster.cluster_version = 10
-    user.run(statement)

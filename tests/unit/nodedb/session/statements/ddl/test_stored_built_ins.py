@@ -1,16 +1,13 @@
-"""While older nodes may run, no definition is stored that only this release can bind."""
+"""A session of PostgreSQL 15 may store definitions that use later built-ins."""
 
 import pytest
 
-from cluster import features
 from tests.unit.nodedb.session.session_world import Sessions
-from tests.unit.nodedb.session.statements.ddl.test_version_nine import hold
 
 
 @pytest.fixture
 def user():
     user = Sessions().user()
-    hold(user, features.SQL_18.version - 1)
     user.run("CREATE TABLE t (n int, b bytea, j jsonb, old int); CREATE VIEW plain AS TABLE t")
     return user
 
@@ -34,20 +31,18 @@ def user():
            MERGE INTO plain USING t ON true WHEN MATCHED THEN DELETE; END""",
     ],
 )
-def test_it_waits_for_the_cluster_version(user, statement):
-    assert user.fails(statement).endswith(f"needs cluster version {features.SQL_18.version}")
-    hold(user, features.SQL_18.version)
-    user.run(statement)
+def test_what_16_to_18_have_added_is_stored(user, statement):
+    assert user.run(statement).split()[0] == statement.split()[0]
 
 
 @pytest.mark.parametrize(("returned", "expected"), [("old", 1), ("new.n", 2), ("(new).n", 2)])
-def test_columns_and_arguments_called_old_or_new_do_not_wait(user, returned, expected):
+def test_columns_and_arguments_may_be_called_old_or_new(user, returned, expected):
     user.run(f"""CREATE FUNCTION f(new t) RETURNS int BEGIN ATOMIC
                  INSERT INTO t (n, old) VALUES (0, 1) RETURNING {returned}; END""")
     assert user.run("SELECT f((2, NULL, NULL, 3))") == [(expected,)]
 
 
-def test_queries_do_not_wait(user):
+def test_a_query_may_use_them_too(user):
     assert user.run("SELECT min('1_000'::int::bytea)::int") == [(1000,)]
 
 
@@ -64,10 +59,5 @@ def test_queries_do_not_wait(user):
         "CREATE EXTENSION pg_trgm SCHEMA pg_catalog",
     ],
 )
-def test_what_applications_need_waits_too(user, statement):
-    hold(user, features.APPLICATION_OBJECTS.version - 1)
-    assert user.fails(statement).endswith(
-        f"needs cluster version {features.APPLICATION_OBJECTS.version}"
-    )
-    hold(user, features.APPLICATION_OBJECTS.version)
-    user.run(statement)
+def test_what_applications_need_is_stored(user, statement):
+    assert user.run(statement).split()[0] == "CREATE"

@@ -1,1 +1,0 @@
-"""Checks that refuse, during a rolling upgrade, definitions that older releases cannot read."""
