@@ -19,11 +19,11 @@ from nodedb.kv.locks.table import ROW_UPDATE
 from tests.lib.raft_checks import Violation
 from tests.simulation.home_moves import HOME, OTHER_HOME, small_copies
 from tests.simulation.home_sequences import KeepingMember, serial_in
+from tests.simulation.keyed_transactions import Statements
 from tests.simulation.keyed_workloads import CHILDREN, PARENTS, place_of
 from tests.simulation.led_homes import (
     CREATE_HOMES,
     HomeClients,
-    HomeStatements,
     HomeTransaction,
     HomeWorld,
 )
@@ -64,16 +64,12 @@ class EarlyTransaction(HomeTransaction):
             routed.participants.take_back(())
 
 
-class EarlyStatements(HomeStatements):
-    transaction_type = EarlyTransaction
-
-
 class BriefMember(KeepingMember):
     defined = (SERIAL,)
 
     def start(self) -> None:
         super().start()
-        self.coordinator = EarlyStatements(self)
+        self.coordinator = Statements(self, EarlyTransaction)
         self.repeat("sweep", 1.0, self.homes.sweep)
 
 

@@ -4,16 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from cluster.transport.config import WIRE_VERSION
 from nodedb.txn.liveness import leases
 from nodedb.txn.participants import Level
 from tests.lib.small_cluster import Task
-from tests.simulation.distributed import DistributedMember, DistributedWorld
+from tests.simulation.distributed import DistributedWorld
 from tests.simulation.scene import append, wait_for
 from tests.simulation.world import USUAL
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine
+
+    from tests.simulation.distributed_member import DistributedMember
 
 
 class Calm(DistributedWorld):
@@ -21,11 +22,10 @@ class Calm(DistributedWorld):
 
     node_count = 0
     stray_share = 0.0
-    first_version = WIRE_VERSION
 
     def __init__(self, seed: int = 1) -> None:
         super().__init__(seed)
-        self.cluster_version, self.config, self.is_staging = self.first_version, USUAL, False
+        self.config, self.is_staging = USUAL, False
         self.network.delay_max = 0.002
         for node in self.nodes.values():
             node.start()

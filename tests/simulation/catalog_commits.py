@@ -13,7 +13,8 @@ from nodedb.txn.participants import Level
 from sql.catalog.changes import CatalogChange
 from tests.lib.raft_checks import Violation
 from tests.serializability.history import Append
-from tests.simulation.distributed import DistributedMember, DistributedWorld
+from tests.simulation.distributed import DistributedWorld
+from tests.simulation.distributed_member import DistributedMember
 from tests.simulation.workloads import Lists
 
 

@@ -1,148 +1,62 @@
-"""The world of ``tests.simulation.moves`` under distributed coordination.
+"""Vshards move between data groups, replicas between nodes, and clients go on, while faults strike.
 
-Some process is always waited for, so those that fall silent are fenced. Every third run begins
-with one coordinator, and its version is raised amid the faults. A replica that leaves its group
-stays open here; ``tests.simulation.spreading`` removes them.
+The processes are those of ``tests.simulation.distributed_member``, and each coordinates for its own
+clients, who name keys, not groups. An operator adds nodes, decommissions others, and wants vshards
+to be in other groups. Some process is always waited for, so those that fall silent are fenced. In
+every fourth run all transactions of several keys are long.
 
-Also watched (PROTOCOL rules 73, 80): no process has a lease in an epoch that has ended; nothing
-commits at a timestamp from after the end of its epoch; nothing is collected that a live
-transaction reads; no two transactions have one name.
+Watched beside what ``PlacementWorld`` and ``TransactionWorld`` watch (PROTOCOL rules 73, 80): no
+process has a lease in an epoch that has ended; nothing commits at a timestamp from after the end of
+its epoch; nothing is collected that a live transaction reads; no two transactions have one name. At
+the end every vshard is where it is wanted, and each row is in its vshard's group and in no other.
 """
 
 from __future__ import annotations
 
-import contextlib
+import logging
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from cluster import features
-from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import ClusterVersionBump
-from cluster.transport.methods import CATALOG
-from nodedb.runtime.waiter import Interrupts
-from nodedb.server.member.transactions.global_locks import GlobalLockWiring
-from nodedb.txn.groups.local_groups import NotLocal
-from nodedb.txn.snapshots.timestamps import leader_has_changed
+from cluster.ids import METADATA_GROUP, VSHARD_COUNT
+from cluster.metadata.command import EndEpoch, WantVshards
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX, vshard_of
+from nodedb.kv.log_commands import RowWrites
+from nodedb.kv.requests import request as r
 from sql.errors import SnapshotTooOld
 from tests.lib.raft_checks import Violation
-from tests.simulation.keyed_workloads import STRANGERS, UnknownWriter, place_of
-from tests.simulation.moves import (
-    KEPT_SECONDS,
-    KeyedTransaction,
-    MovingClients,
-    MovingMember,
-    MovingWorld,
-    Statements,
+from tests.lib.small_cluster import Task
+from tests.simulation.distributed_member import KEPT_SECONDS, DistributedMember
+from tests.simulation.keyed_workloads import (
+    ChildInsert,
+    Lockless,
+    NewestRead,
+    ParentDelete,
+    Relocking,
+    UnknownWriter,
+    place_of,
 )
-from tests.simulation.workloads import LISTS, Attempt, Clients, Snapshot
+from tests.simulation.placement import PlacementWorld
+from tests.simulation.transactions import DATA_GROUPS, TransactionWorld
+from tests.simulation.workloads import (
+    EQUALS,
+    LISTS,
+    MUTEXES,
+    Attempt,
+    Clients,
+    Everywhere,
+    Snapshot,
+)
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from tests.simulation.world import World
 
-    from nodedb.txn.groups.places import Place
-    from nodedb.txn.participants import Level
-
-LEASE_TRIES = 40
+MOVES = 12
 
 
-class DistributedMember(MovingMember):
-    """A process whose epochs the world watches."""
+class LockedEverywhere(Everywhere):
+    """Locks what it writes: who moves a vshard waits for those who have locks in it."""
 
-    world: DistributedWorld
-
-    def start(self) -> None:
-        super().start()
-        self.coordinator = OwnStatements(self)
-        self.replicator.remove_group = lambda *_: False
-        self._give, self.manager.timestamps.give = self.manager.timestamps.give, self._give_noted
-        self.metadata.on_cluster_change.append(partial(self.world.note_epochs, self))
-        self.repeat("liveness", 0.2, partial(self.liveness.tick, self._is_live))
-        # Groups ask for the outcome of a cutover; other global locks would need sessions.
-        wiring = GlobalLockWiring.__new__(GlobalLockWiring)
-        wiring._transactions, wiring._liveness = self.manager, self.liveness
-        self.liveness.on_call(CATALOG, wiring._on_question)
-
-    def _give_noted(self, count: int = 1) -> int:
-        first = self._give(count)
-        if first:
-            self.world.note_given(first, count)
-        return first
-
-    def _allocate_noted(self, count: int = 1) -> int:
-        first = super()._allocate_noted(count)
-        if self.manager.coordination.is_distributed:
-            self.world.note_given(first, count)
-        return first
-
-    def crash(self, *, power_loss: bool) -> None:
-        super().crash(power_loss=power_loss)
-        self.transport.close()
-
-
-async def admit(node: MovingMember) -> None:
-    """Wait for the lease and take a timestamp, as a statement does."""
-    for _ in range(LEASE_TRIES):
-        if node.serving.may_serve:
-            await node.manager.catch_up(Interrupts())
-            return
-        await node.manager.pause(0.05)
-    raise leader_has_changed()
-
-
-class OwnStatements(Statements):
-    """Begins transactions where their clients are."""
-
-    async def begin(self, level: Level) -> KeyedTransaction:
-        if not self._node.manager.coordination.is_distributed:
-            return await super().begin(level)
-        await admit(self._node)
-        return OwnTransaction(self._node, level)
-
-
-class OwnTransaction(KeyedTransaction):
-    """A transaction that belongs to an epoch of its process."""
-
-    def __init__(self, node: Any, level: Level) -> None:
-        super().__init__(node, level)
-        self.epoch = self._transaction.epoch
-        self._read_at = 0
-        if self.id in node.world.epoch_of:
-            raise Violation(f"two transactions have the name {self.id}")
-        node.world.epoch_of[self.id] = self.epoch
-
-    @property
-    def snapshot(self) -> int:
-        return self._read_at or self._store.timestamp
-
-    async def begin_statement(self) -> None:
-        await admit(self._node)
-        self._read_at = 0
-        await super().begin_statement()
-
-    async def read(self, places: Sequence[Place]) -> list[bytes | None]:
-        """Read; without a timestamp that must show what the newest one of the oracle would."""
-        transaction, key, world = self._transaction, places[0][1], self._node.world
-        if transaction.is_snapshot:
-            return await super().read(places)
-        if key.startswith(LISTS) and key not in transaction.buffer.writes:
-            with contextlib.suppress(NotLocal):
-                payload = self._node.router.newest(key, place_of(key))
-                world.paths["read without a timestamp"] += 1
-                self._read_at = world.newest_given
-                return [payload]
-        return await self._store.routed.read_keys([(key, place_of(key)) for _, key in places])
-
-
-class Lockless(UnknownWriter):
-    """Inserts a row without any lock, as into a table without a key."""
-
-    begin = Attempt.begin
-
-    async def work(self, transaction: Any) -> None:
-        self.key += transaction.id.to_bytes(8, "big")
-        assert self.key.startswith(STRANGERS)
-        await self.think()
-        transaction.put((0, self.key), b"stranger", 0)
+    lock_counts = (3,)
 
 
 class LongReader(Snapshot):
@@ -164,47 +78,72 @@ class LongReader(Snapshot):
         super()._ended(error)
 
 
-class LivingClients(MovingClients):
+class LivingClients(Clients):
     """Clients of all members."""
 
     world: DistributedWorld
     long_reader_share = 0.02
 
-    def servers(self) -> list[Any]:
-        return self._members() or super().servers()
+    def __init__(self, world: TransactionWorld, chance: Any) -> None:
+        super().__init__(world, chance)
+        self.kinds = [LockedEverywhere if kind is Everywhere else kind for kind in self.kinds]
+        self.kinds += [NewestRead, Relocking, ChildInsert, ParentDelete, Lockless, UnknownWriter]
+        self.count += 2
 
-    def _members(self) -> list[Any]:
+    def servers(self) -> list[Any]:
         known = self.world.cluster.nodes
         return [
             node
-            for node in Clients.servers(self)
+            for node in super().servers()
             if node.manager.coordination.is_distributed
             and node.node_id in known
             and known[node.node_id].state == "active"
         ]
 
-    def _go_on(self, client: int) -> None:
-        members = self._members()
-        if not members:
-            super()._go_on(client)
-        elif not self.is_over:
-            is_long = self.chance.random() < self.long_reader_share
-            kind = LongReader if is_long else self.chance.choice([*self.kinds, Lockless])
-            self._begin(kind(self, client, self.chance.choice(members)))
+    def _next_kind(self) -> type[Attempt]:
+        is_long = self.chance.random() < self.long_reader_share
+        return LongReader if is_long else super()._next_kind()
+
+    def check(self) -> None:
+        super().check()
+        for attempt in self.done:
+            if isinstance(attempt, Lockless) and attempt.outcome == "ok":
+                self.world.paths["unknown writer"] += isinstance(attempt, UnknownWriter)
+                groups = [n.machines[g] for g in DATA_GROUPS for n in self.world._members(g)]
+                if not any(group.newest(attempt.key) for group in groups):
+                    raise Violation(f"{attempt} has committed, and its row is nowhere")
+
+    def written_groups(self, attempt: Any) -> tuple[int, ...]:
+        """Return none: they are those of the moment, and ``KeyedTransaction`` has looked."""
+        del attempt
+        return ()
 
 
-class DistributedWorld(MovingWorld):
+class Errors(logging.Handler):
+    """What the product logs as an error: a background task's is told nowhere else."""
+
+    def __init__(self) -> None:
+        super().__init__(logging.ERROR)
+        self.texts: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self.texts.append(self.format(record))
+
+
+class DistributedWorld(PlacementWorld, TransactionWorld):
     """One run."""
 
     member_type = DistributedMember
     clients_type = LivingClients
     name = " WORLD=lives"
+    safety_seconds = 20.0
+    node_count = 5
+    change_count = 5
 
     def __init__(self, seed: int, size: int = 0) -> None:
         super().__init__(seed, size)
-        if seed % 3:
-            self.cluster_version = features.DISTRIBUTED.version
-        self.clients.kinds = [kind for kind in self.clients.kinds if kind is not UnknownWriter]
+        self.errors = Errors()
+        self.clients.long_share = 0.0  # The product says which are long.
         self.newest_given = 0
         self.epoch_of: dict[int, int] = {}
         """By the name of a transaction."""
@@ -218,21 +157,37 @@ class DistributedWorld(MovingWorld):
         started = (node.metadata.cluster for node in self.nodes.values() if node.incarnation)
         return max(started, key=lambda cluster: cluster.applied_index)
 
+    def run(self) -> World:
+        logger = logging.getLogger("nodedb")
+        logger.addHandler(self.errors)
+        try:
+            return super().run()
+        finally:
+            logger.removeHandler(self.errors)
+
     def _plan(self) -> None:
         super()._plan()
-        self.time.later(self.random.uniform(2, self.safety_seconds / 2), self._raise_version)
+        for _ in range(MOVES):
+            self.time.later(self.random.uniform(0, self.safety_seconds - 2), self.move_vshards)
         for _ in range(2):
             self.time.later(self.random.uniform(2, self.safety_seconds - 4), self._silence)
         self._suspect()
+        self._let_leave()
 
-    def _raise_version(self) -> None:
-        cluster = self.cluster
-        if not cluster.is_distributed:
-            if cluster.nodes:
-                self._order(
-                    ClusterVersionBump(cluster.cluster_version, features.DISTRIBUTED.version)
-                )
-            self.time.later(0.5, self._raise_version)
+    def move_vshards(self) -> None:
+        """Want some vshards elsewhere, among them maybe those that all clients use."""
+        chance = self.random
+        wanted = set(chance.sample(range(VSHARD_COUNT), chance.choice((1, 30, 300))))
+        if chance.random() < 0.7:
+            used = [
+                vshard_of((prefix + number.to_bytes(4, "big"))[6:])
+                for prefix in (LISTS, MUTEXES, EQUALS)
+                for number in range(8)
+            ]
+            wanted.update(chance.sample(used, chance.randint(1, len(used))))
+        command = WantVshards(chance.choice(DATA_GROUPS), tuple(sorted(wanted)))
+        self.note(f"operator: {len(wanted)} vshards to group {command.group_id}")
+        self._order(command)
 
     def _silence(self) -> None:
         node = self.nodes[self.random.choice(self.initial_voters)]
@@ -246,7 +201,25 @@ class DistributedWorld(MovingWorld):
         if not self.clients.is_over:
             self.time.later(0.3, self._suspect)
 
+    def _let_leave(self) -> None:
+        """End the epochs of leaving nodes, as a real one does when its sessions have finished."""
+        for node_id, record in self.cluster.nodes.items():
+            if record.state == "draining" and (own := self.cluster.epochs.get(node_id)):
+                self.nodes[node_id].run(lambda n=self.nodes[node_id]: Task(n.liveness.resign()))()
+                self._order(EndEpoch(own.epoch))
+        self.time.later(1, self._let_leave)
+
+    async def hold_up(self, node: DistributedMember, request: r.Request) -> None:
+        """Let later requests for locks overtake one that gives some back."""
+        if isinstance(request, r.Unlock):
+            self.paths["late unlock"] += 1
+            await node.coordinator.pause(self.random.uniform(0, 0.2))
+
     # Watching
+
+    def check_entry(self, value: Any) -> None:
+        super().check_entry(value)
+        self.paths["one-step commit"] += isinstance(value, RowWrites) and value.transaction_id > 0
 
     def note_given(self, first: int, count: int) -> None:
         if first <= self.newest_given:
@@ -254,8 +227,6 @@ class DistributedWorld(MovingWorld):
         self.newest_given = first + count - 1
 
     def note_epochs(self, node: DistributedMember, cluster: Any) -> None:
-        if cluster.is_distributed:
-            self.cluster_version = features.DISTRIBUTED.version
         self._living |= cluster.live_epochs.keys() - self.ended_at.keys()
         for epoch in sorted(filter(cluster.has_ended, self._living)):
             self._living.remove(epoch)
@@ -265,6 +236,8 @@ class DistributedWorld(MovingWorld):
 
     def _check(self) -> None:
         super()._check()
+        if self.errors.texts:
+            raise Violation(self.errors.texts[0])
         for node in self.nodes.values() if self.ended_at else ():
             if node.is_running and node.liveness.epoch in self.ended_at and node.liveness.has_lease:
                 raise Violation(f"node {node.node_id} has a lease in a life that has ended")
@@ -276,8 +249,33 @@ class DistributedWorld(MovingWorld):
         if timestamp > self.ended_at.get(self.epoch_of.get(transaction_id, 0), timestamp):
             self.errors.texts.append(f"{transaction_id} commits after the end of its life")
 
+    # The end
+
     def _unplaced(self) -> str:
+        return self._misplaced() or super()._unplaced()
+
+    def _misplaced(self) -> str:
+        """Return which vshard or row is not yet where it should be, "" if none."""
         leader = self.newest_leader(METADATA_GROUP)
-        if leader is not None and not leader.metadata.cluster.is_distributed:
-            return "the version is not raised"
-        return super()._unplaced()
+        if leader is None:
+            return "the metadata group has no leader"
+        cluster = leader.metadata.cluster
+        if cluster.wanted:
+            return f"{len(cluster.wanted)} vshards are wanted elsewhere"
+        groups = cluster.vshard_groups()
+        for group_id in DATA_GROUPS:
+            leader = self.newest_leader(group_id)
+            if leader is None:
+                return f"group {group_id} has no leader"
+            gone = leader.machines[group_id].records.vshard_fences.gone
+            if any(groups[vshard] == group_id for vshard in gone):
+                return f"group {group_id} takes no writes for a vshard that it has"
+            bound: bytes | None = FIRST_TABLE_STORAGE_ID
+            while bound is not None:
+                items, bound = leader.machines[group_id].scan(
+                    bound, b"\xff" * 8, TIMESTAMP_MAX, 1000
+                )
+                for key, _ in items:
+                    if groups[place_of(key)] != group_id:
+                        return f"group {group_id} has {key!r}, which is of another one"
+        return ""

@@ -10,7 +10,6 @@ from contextlib import ExitStack, contextmanager
 from typing import TYPE_CHECKING, Any
 from unittest.mock import patch
 
-from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
 from cluster.metadata.command import Batch, CreateHome, SetGroups, WantVshards
 from nodedb.kv.leader.copies import Copies
@@ -58,10 +57,6 @@ class MovingHomesWorld(RestlessWorld):
     """One run."""
 
     name = " WORLD=moving-homes"
-
-    def _bootstrap(self) -> None:
-        self.cluster_version = features.HOMES.version
-        super()._bootstrap()
 
     def _order(self, command: Any) -> bool:
         return super()._order(with_homes(command))

@@ -11,7 +11,7 @@ from nodedb.server.member.transactions.home_sequence_calls import HomeSequenceCa
 from nodedb.server.member.transactions.sequence_calls import SequenceCalls
 from nodedb.txn.sequences.sequences import Sequences
 from sql.catalog.descriptor import Sequence
-from tests.simulation.distributed import DistributedMember
+from tests.simulation.distributed_member import DistributedMember
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable

@@ -6,20 +6,22 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.requests import request as r
-from nodedb.server.older_clusters.central.participants import CentralParticipants
-from nodedb.txn.groups.coordinator import REQUEST_SECONDS, Coordinator
+from nodedb.kv.requests.request_locks import Granted, TakeLocks
+from nodedb.txn.groups.coordinator import REQUEST_SECONDS
 from nodedb.txn.groups.local_groups import LocalGroups
-from nodedb.txn.groups.refusals import refusal_error
 from nodedb.txn.participants import Level, Participants
-from sql.errors import SerializationFailure
+from sql.errors import LockNotAvailable, SerializationFailure
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.txn.groups.places import Place
+    from nodedb.txn.groups.coordinator import Coordinator
+    from nodedb.txn.groups.places import Place, Version
 
+EPOCH: Final = 1 << 32
+"""The epoch of all such transactions. It never ends."""
 LOCK_SECONDS: Final = 1.0
-"""How long a statement waits for a lock, unless it says otherwise."""
+"""How long a statement waits for a lock. This is also what ends a deadlock."""
 LOCK_REQUEST_MS: Final = 500
 """Of that in one request: its answer must come before it is taken for lost."""
 
@@ -31,8 +33,11 @@ class NoLocalGroups(LocalGroups):
         return None
 
 
-class KeyValueTransaction(CentralParticipants):
+class KeyValueTransaction(Participants):
     """Reads, locks and writes keys whose groups the caller names."""
+
+    epoch = EPOCH
+    applies_by_chunks = True
 
     def __init__(self, coordinator: Coordinator, timestamp: int, level: Level) -> None:
         super().__init__(
@@ -40,13 +45,6 @@ class KeyValueTransaction(CentralParticipants):
         )
         self._writes = self.writes
         """The name under which the workloads read the writes of any kind of transaction."""
-
-    async def commit(self, check_epoch=None) -> int:
-        return await Participants.commit(self, check_epoch)
-
-    async def _commit_short(self) -> int:
-        """Commit as today's clusters do if it has an epoch, else as a central coordinator."""
-        return await (Participants if self.epoch else CentralParticipants)._commit_short(self)
 
     async def begin_statement(self) -> None:
         """Take a new snapshot where each statement has its own."""
@@ -86,15 +84,12 @@ class KeyValueTransaction(CentralParticipants):
         return answer.items
 
     async def lock(
-        self,
-        places: Sequence[Place],
-        mode: int = ROW_UPDATE,
-        wait_seconds: float = LOCK_SECONDS,
+        self, places: Sequence[Place], mode: int = ROW_UPDATE
     ) -> list[tuple[int, bytes | None]]:
         """Lock keys, present or not; returns their newest (commit timestamp, payload).
 
         They are final until the transaction ends, except under ``ROW_KEY_SHARE``. 40001 where its
-        snapshot does not show one, at levels with one snapshot; 40P01, 55P03.
+        snapshot does not show one, at levels with one snapshot; 55P03.
         """
         wanted: dict[int, list[bytes]] = {}
         for group_id, key in places:
@@ -102,9 +97,7 @@ class KeyValueTransaction(CentralParticipants):
                 wanted.setdefault(group_id, []).append(key)
         for group_id, keys in sorted(wanted.items()):
             # One group after the other, in one order for all: fewer deadlocks over groups.
-            answer = await self._lock_in(group_id, tuple((key, mode) for key in keys), wait_seconds)
-            self.lock_leases[group_id] = answer.lock_lease
-            for key, version in zip(keys, answer.versions, strict=True):
+            for key, version in zip(keys, await self._lock_in(group_id, keys, mode), strict=True):
                 if self.level is not Level.READ_COMMITTED and version[0] > self.snapshot:
                     raise SerializationFailure(
                         "could not serialize access due to concurrent update"
@@ -114,26 +107,39 @@ class KeyValueTransaction(CentralParticipants):
                 self.places[key] = group_id
         return [self.known[key] for _, key in places]
 
-    async def _lock_in(
-        self, group_id: int, keys: tuple[tuple[bytes, int], ...], wait_seconds: float
-    ) -> r.Locked:
-        """Ask one group, again and again: no request waits for long, whatever the statement does.
-
-        So whoever waits goes to the end of the line from time to time.
-        """
-        coordinator = self.coordinator
+    async def _lock_in(self, group_id: int, keys: list[bytes], mode: int) -> list[Version]:
+        """Take the free keys with one request, and queue for each of the others."""
         self.asked.add(group_id)
-        lock_lease = self.lock_leases.get(group_id, 0)
-        deadline = coordinator.now() + wait_seconds
-        while True:
-            left_ms = max(int((deadline - coordinator.now()) * 1000), 0)
-            request = r.Lock(self.id, lock_lease, keys, min(left_ms, LOCK_REQUEST_MS))
-            answer = await self._ask(group_id, request)
-            if isinstance(answer, r.Locked):
-                return answer
-            assert isinstance(answer, r.Refused)
-            if answer.reason != r.LOCK_TIMEOUT or coordinator.now() >= deadline:
-                raise refusal_error(answer)
+        versions: Sequence[Version | None] = [None]
+        if len(keys) > 1:
+            self.lock_count += 1
+            versions = await self._take(group_id, keys, mode, 0)
+        return [
+            version or await self._wait_for(group_id, key, mode)
+            for key, version in zip(keys, versions, strict=True)
+        ]
+
+    async def _wait_for(self, group_id: int, key: bytes, mode: int) -> Version:
+        """Repeat one numbered request, which keeps its place in the key's queue (rule 79)."""
+        self.lock_count += 1
+        deadline = self.coordinator.now() + LOCK_SECONDS
+        while (left_ms := int((deadline - self.coordinator.now()) * 1000)) > 0:
+            (version,) = await self._take(group_id, [key], mode, min(left_ms, LOCK_REQUEST_MS))
+            if version is not None:
+                return version
+        raise LockNotAvailable("canceling statement due to lock timeout")
+
+    async def _take(
+        self, group_id: int, keys: list[bytes], mode: int, wait_ms: int
+    ) -> Sequence[Version | None]:
+        lock_lease, vshards = self.lock_leases.get(group_id, 0), list(map(self.vshard_of, keys))
+        request = TakeLocks(
+            self.id, self.epoch, lock_lease, self.lock_count, keys, vshards, mode, wait_ms
+        )
+        (answer,) = await self.ask_all([(group_id, request)])
+        assert isinstance(answer, Granted)
+        self.lock_leases[group_id] = answer.lock_lease
+        return answer.versions
 
     def put(self, place: Place, payload: bytes, vshard: int) -> None:
         """Buffer a write; b"" deletes.
@@ -142,15 +148,3 @@ class KeyValueTransaction(CentralParticipants):
         """
         group_id, key = place
         self.writes.setdefault(group_id, {})[key] = (vshard, key, payload)
-
-
-async def begin(coordinator: Coordinator, level: Level) -> KeyValueTransaction:
-    """Begin a transaction. Its first timestamp is its name, its age and its first snapshot."""
-    return KeyValueTransaction(coordinator, await coordinator.timestamp(REQUEST_SECONDS), level)
-
-
-class KeyValueCoordinator(Coordinator):
-    """A coordinator that begins such transactions."""
-
-    async def begin(self, level: Level) -> KeyValueTransaction:
-        return await begin(self, level)

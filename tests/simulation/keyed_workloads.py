@@ -1,4 +1,4 @@
-"""Clients of a ``MovingWorld`` that need more than a coordinator: a node's manager and router."""
+"""Clients of a ``DistributedWorld`` that need more than a coordinator: a node's manager and router."""
 
 from __future__ import annotations
 
@@ -10,7 +10,6 @@ from nodedb.kv.locks.table import ROW_KEY_SHARE
 from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.serializability.list_append import KEYS
-from tests.simulation import key_value
 from tests.simulation.workloads import LISTS, Attempt, Clients, Lists, put
 
 if TYPE_CHECKING:
@@ -95,25 +94,27 @@ async def _delete(transaction: Any, place: tuple[int, bytes]) -> None:
         put(transaction, place, b"")
 
 
-class UnknownWriter(Attempt):
-    """Inserts a row where its vshard was a while ago, unknown to who moves vshards (rule 76)."""
-
-    node: Any
+class Lockless(Attempt):
+    """Inserts a row without any lock, as into a table without a key."""
 
     def __init__(self, clients: Clients, client: int, node: Any) -> None:
         super().__init__(clients, client, node)
         self.key = STRANGERS + self.chance.randrange(8).to_bytes(4, "big")
 
-    async def begin(self) -> Any:
-        transaction = await key_value.begin(self.node.router.coordinator, self.level)
-        # Another node's oracle gives the name if this one has ceased to coordinate.
-        self.node.world.given[transaction.id] = self.node.node_id
-        return transaction
+    async def work(self, transaction: Any) -> None:
+        self.key += transaction.id.to_bytes(8, "big")
+        await self.think()
+        transaction.put((0, self.key), b"stranger", 0)
+
+
+class UnknownWriter(Lockless):
+    """Inserts it where its vshard was a while ago, unknown to who moves vshards (rule 76)."""
+
+    node: Any
 
     async def work(self, transaction: Any) -> None:
         self.key += transaction.id.to_bytes(8, "big")
-        vshard = place_of(self.key)
-        group_id = self.node.router.routing.group_at(vshard)
+        group_id = self.node.router.routing.group_at(place_of(self.key))
         await self.think()
-        transaction.put((group_id, self.key), b"stranger", vshard)
-        transaction.is_long = self.clients.world.is_staging
+        transaction.put_in(group_id, self.key, b"stranger")
+        transaction.participants.is_long = self.clients.world.is_staging

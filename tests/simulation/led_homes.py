@@ -10,18 +10,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from cluster import features
 from cluster.metadata.command import Batch, CreateHome, WantVshards
 from nodedb.txn.participants import Level
 from tests.serializability.list_append import KEYS
-from tests.simulation.distributed import (
-    DistributedMember,
-    DistributedWorld,
-    LivingClients,
-    OwnStatements,
-    OwnTransaction,
-    admit,
-)
+from tests.simulation.distributed import DistributedWorld, LivingClients
+from tests.simulation.distributed_member import DistributedMember
+from tests.simulation.keyed_transactions import KeyedTransaction, Statements
 from tests.simulation.keyed_workloads import (
     CHILDREN,
     HOME_LISTS,
@@ -30,7 +24,6 @@ from tests.simulation.keyed_workloads import (
     PARENTS,
     place_of,
 )
-from tests.simulation.moves import KeyedTransaction
 from tests.simulation.transactions import DATA_GROUPS
 from tests.simulation.workloads import LISTS, Lists
 
@@ -54,17 +47,17 @@ def table_of(key: bytes) -> StoredTable:
     )
 
 
-class HomeTransaction(OwnTransaction):
+class HomeTransaction(KeyedTransaction):
     """Takes each READ COMMITTED snapshot only when it knows the table, as a planned statement."""
 
     def __init__(self, node: Any, level: Level) -> None:
         super().__init__(node, level)
-        self._transaction.participants.homes.update(LIST_HOMES)
+        self.participants.homes.update(LIST_HOMES)
         self._has_snapshot = False
 
     async def begin_statement(self) -> None:
         self._has_snapshot = False
-        await KeyedTransaction.begin_statement(self)
+        self._next_statement()
 
     async def take_snapshot(self, key: bytes) -> None:
         transaction, world = self._transaction, self._node.world
@@ -74,7 +67,7 @@ class HomeTransaction(OwnTransaction):
             tables = [table_of(key), *[table_of(CHILDREN)] * key.startswith(PARENTS)]
             given, coordination = world.newest_given, self._manager.coordination
             is_local = await coordination.catch_up_in(transaction, tables, transaction.interrupts)
-            await KeyedTransaction.begin_statement(self)
+            self._next_statement()
             self._read_at = max(given, self._store.timestamp)
             world.paths["local snapshot"] += is_local
             world.paths["local snapshot of the past"] += self._store.timestamp < given
@@ -104,18 +97,10 @@ class HomeTransaction(OwnTransaction):
         return await super().scan(group_id, start, end, limit, is_current=is_current)
 
 
-class HomeStatements(OwnStatements):
-    transaction_type = HomeTransaction
-
-    async def begin(self, level: Level) -> HomeTransaction:
-        await admit(self._node)
-        return self.transaction_type(self._node, level)
-
-
 class HomeMember(DistributedMember):
     def start(self) -> None:
         super().start()
-        self.coordinator = HomeStatements(self)
+        self.coordinator = Statements(self, HomeTransaction)
 
 
 class LeaderRead(Lists):
@@ -142,16 +127,7 @@ class HomeClients(LivingClients):
         self.kinds += [Lists, Lists, LeaderRead, LeaderRead, LeaderRead]
 
     def servers(self) -> list[Any]:
-        return self._members()
-
-    def _members(self) -> list[Any]:
-        return [node for node in super()._members() if node.metadata.cluster.homes]
-
-    def _go_on(self, client: int) -> None:
-        if self._members():
-            super()._go_on(client)
-        elif not self.is_over:
-            self.world.time.later(0.5, lambda: self._go_on(client))
+        return [node for node in super().servers() if node.metadata.cluster.homes]
 
 
 class HomeWorld(DistributedWorld):
@@ -160,10 +136,6 @@ class HomeWorld(DistributedWorld):
     member_type = HomeMember
     clients_type = HomeClients
     name = " WORLD=led-homes"
-
-    def __init__(self, seed: int, size: int = 0) -> None:
-        super().__init__(seed, size)
-        self.cluster_version = features.HOMES.version
 
     def _plan(self) -> None:
         super()._plan()

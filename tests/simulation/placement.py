@@ -107,7 +107,6 @@ class PlacementWorld(World):
     member_type = PlacementMember
     name = " WORLD=placement"
     node_count = NODES
-    cluster_version = WIRE_VERSION
     change_count = CHANGES
     nodes: dict[int, PlacementMember]  # type: ignore[assignment]
 
@@ -134,7 +133,7 @@ class PlacementWorld(World):
         joins = [_join(node_id) for node_id in self.initial_voters]
         promotions = [PromoteToActive(node_id) for node_id in self.initial_voters]
         groups = tuple(GroupReplicas(group_id, self.initial_voters) for group_id in self.groups)
-        version = ClusterVersionBump(1, self.cluster_version)
+        version = ClusterVersionBump(1, WIRE_VERSION)
         if not self._order(Batch((*joins, *promotions, version, SetGroups(groups)))):
             self.time.later(0.1, self._bootstrap)
 

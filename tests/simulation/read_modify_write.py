@@ -14,7 +14,7 @@ from nodedb.storage.row_codec import decode_stored, encode_stored
 from nodedb.txn.atomic_commit.last_agent_commit import LastAgentCommit
 from tests.lib.raft_checks import Violation
 from tests.simulation.key_value import KeyValueTransaction
-from tests.simulation.last_agent_commits import LIVENESS, HastyLastAgentWorld, LastAgentWorld
+from tests.simulation.transactions import HastyWorld, TransactionWorld
 from tests.simulation.workloads import GROUPS, Attempt, Clients, Lists, put
 
 if TYPE_CHECKING:
@@ -27,8 +27,6 @@ ADD_TO_FIRST: Final = ((0, 64),)
 
 class EditingTransaction(KeyValueTransaction):
     """Its one write is the operand of a read-modify-write."""
-
-    epoch = LIVENESS
 
     async def commit(self, _check_epoch: Any = None) -> int:
         ((group_id, writes),) = self.writes.items()
@@ -68,7 +66,7 @@ def _count_in(payload: bytes | None) -> int:
     return decode_stored(payload)[0] if payload else 0
 
 
-class EditingWorld(LastAgentWorld):
+class EditingWorld(TransactionWorld):
     """One run."""
 
     name = " WORLD=edits"
@@ -94,7 +92,7 @@ class EditingWorld(LastAgentWorld):
                     raise Violation(f"group {group_id} counts {count} of {committed[group_id]}")
 
 
-class HastyEditingWorld(EditingWorld, HastyLastAgentWorld):
+class HastyEditingWorld(EditingWorld, HastyWorld):
     """One whose groups change leaders all the time."""
 
     name = " WORLD=hasty-edits"

@@ -5,10 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 from unittest.mock import patch
 
-from cluster import features
 from nodedb.kv.leader.copies import Copies
-from tests.simulation.distributed import DistributedWorld
-from tests.simulation.moves import MOVES
+from tests.simulation.distributed import MOVES, DistributedWorld
 from tests.simulation.transactions import DATA_GROUPS
 
 if TYPE_CHECKING:
@@ -16,10 +14,9 @@ if TYPE_CHECKING:
 
 
 class RestlessWorld(DistributedWorld):
-    """Every process coordinates; vshards move all the time, in batches of three rows."""
+    """Vshards move all the time, in batches of three rows."""
 
     name = " WORLD=restless"
-    cluster_version = features.DISTRIBUTED.version
     node_count = 0
     change_count = 0
 

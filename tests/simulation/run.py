@@ -1,7 +1,7 @@
 """Run many seeds: ``python -m tests.simulation.run --runs 1000 --from 1 --jobs 2``.
 
 ``--world transactions`` runs transactions over several groups instead, ``--world placement`` nodes
-that join and leave, ``--world moves`` both, and vshards that move between the groups;
+that join and leave, ``--world lives`` both, and vshards that move between the groups;
 ``--world lone`` the same on a single node.
 
 A failure is printed with its log and the command that repeats it, and ends with exit status 1.
@@ -26,9 +26,8 @@ from tests.simulation.catalog_commits import DdlWorld
 from tests.simulation.damage import DamagedWorld
 from tests.simulation.distributed import DistributedWorld
 from tests.simulation.home_moves import MovingHomesWorld
-from tests.simulation.last_agent_commits import HastyLastAgentWorld, LastAgentWorld
 from tests.simulation.led_homes import HomeWorld
-from tests.simulation.moves import MovingWorld, StandaloneWorld
+from tests.simulation.lone import LoneWorld
 from tests.simulation.placement import PlacementWorld
 from tests.simulation.read_modify_write import EditingWorld, HastyEditingWorld
 from tests.simulation.regions import RegionsWorld
@@ -48,8 +47,6 @@ WORLDS: Final[dict[str, type[World]]] = {
     "staged": StagedWorld,
     "hasty-staged": HastyStagedWorld,
     "placement": PlacementWorld,
-    "short": LastAgentWorld,
-    "hasty-short": HastyLastAgentWorld,
     "edits": EditingWorld,
     "hasty-edits": HastyEditingWorld,
     "lives": DistributedWorld,
@@ -61,8 +58,7 @@ WORLDS: Final[dict[str, type[World]]] = {
     "spreading": SpreadingWorld,
     "unfit": UnfitWorld,
     "regions": RegionsWorld,
-    "moves": MovingWorld,
-    "lone": StandaloneWorld,
+    "lone": LoneWorld,
 }
 
 

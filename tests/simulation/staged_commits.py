@@ -1,10 +1,11 @@
-"""Worlds in which long transactions are applied by one log entry for each chunk (ADR 0113)."""
+"""Worlds with many long transactions, each chunk of which has a log entry (ADR 0113)."""
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from tests.simulation.key_value import KeyValueCoordinator, KeyValueTransaction
+from nodedb.txn.groups.coordinator import REQUEST_SECONDS, Coordinator
+from tests.simulation.key_value import KeyValueTransaction
 from tests.simulation.transactions import HastyWorld, TransactionWorld
 
 if TYPE_CHECKING:
@@ -13,13 +14,11 @@ if TYPE_CHECKING:
 LONG_SHARE = 0.5
 
 
-class StagingCoordinator(KeyValueCoordinator):
-    """Commits its long transactions as a process does from cluster version 11 on."""
+class StagingCoordinator(Coordinator):
+    """Begins only transactions that lock, because an optimistic write is never long."""
 
     async def begin(self, level: Level) -> KeyValueTransaction:
-        transaction = await super().begin(level)
-        transaction.applies_by_chunks = True
-        return transaction
+        return KeyValueTransaction(self, await self.timestamp(REQUEST_SECONDS), level)
 
 
 class StagedWorld(TransactionWorld):

@@ -1,10 +1,9 @@
-"""Liveness: a few seeds (``make sim WORLD=lives`` runs many), and schedules with canaries."""
+"""Epochs and their leases: schedules with canaries. ``test_moves.py`` runs seeds with faults."""
 
 from __future__ import annotations
 
 import pytest
 
-from cluster import features
 from nodedb.kv.requests import request as r
 from nodedb.txn.liveness import leases
 from nodedb.txn.participants import Level
@@ -15,22 +14,12 @@ from tests.simulation.canaries.table import (
     Canary,
     each_of,
 )
-from tests.simulation.distributed import DistributedWorld
-from tests.simulation.moves import KEPT_SECONDS, OLD_VERSION
+from tests.simulation.distributed_member import KEPT_SECONDS
 from tests.simulation.scene import X, Y, append, wait_for
 
 pytestmark = pytest.mark.quick
 
 HELD_UP_SECONDS_MAX = 5.0
-
-
-@pytest.mark.sample(1)
-@pytest.mark.parametrize("seed", [1, 2, 3, 4, 15, 2280, 5000, 5001])
-def test_no_checker_fires(seed: int) -> None:
-    world = DistributedWorld(seed)
-    world.run()
-    assert world.answers["ok"] > 30
-    assert len(set(world.epoch_of.values())) >= 3
 
 
 def test_an_idle_cluster_sleeps_and_keeps_its_epochs() -> None:
@@ -159,16 +148,6 @@ def an_old_snapshot_is_read_under_a_new_leader(world: Calm) -> None:
     wait_for(world, lambda: world.other.manager.group.watermark > reader.snapshot)
 
 
-def an_old_cluster_has_one_coordinator(world: DistributedWorld) -> None:
-    world.cluster_version = OLD_VERSION
-    for node in world.nodes.values():
-        node.start()
-    world._bootstrap()
-    world.time.run_until(world.time.now + 8, world._check)
-    if sum(bool(node.manager.epoch) for node in world.nodes.values()) != 1:
-        raise Violation("an older node cannot take over from several coordinators")
-
-
 CANARIES = {
     "73 an epoch ends under its lease": Canary(
         a_lease_outlives_its_leader,
@@ -184,12 +163,6 @@ CANARIES = {
         an_old_snapshot_is_read_under_a_new_leader,
         "was collected",
         ("nodedb.txn.snapshots.mvcc_gc.Horizon.is_shared", False),
-    ),
-    "83 all coordinate in an older cluster": Canary(
-        an_old_cluster_has_one_coordinator,
-        "an older node cannot",
-        (features, "DISTRIBUTED", features.Feature(OLD_VERSION)),
-        scene=DistributedWorld,
     ),
     "85 a commit may come at any time": Canary(
         a_commit_comes_after_its_sender_has_given_up,

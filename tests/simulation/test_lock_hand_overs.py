@@ -8,8 +8,6 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from cluster import features
-from cluster.metadata.command import EndEpoch
 from cluster.transport.methods import DISK_ROOM
 from nodedb.kv.leader import lock_hand_over, lock_packing
 from nodedb.kv.leader.lock_hand_over import HandOverAttempt, LockHandOver
@@ -435,23 +433,10 @@ def test_a_leader_with_a_full_disk_hands_over_without_its_locks() -> None:
 class HandingWorld(DistributedWorld):
     """All the usual faults, while some lead is handed over three times a second."""
 
-    def __init__(self, seed: int) -> None:
-        super().__init__(seed)
-        self.cluster_version = features.LOCK_HAND_OVER.version
-
     def _plan(self) -> None:
         super()._plan()
         for _ in range(int(3 * self.safety_seconds)):
             self.time.later(self.random.uniform(2, self.safety_seconds), self._hand_over)
-        self.time.later(self.safety_seconds, self._let_leave)
-
-    def _let_leave(self) -> None:
-        """End the epochs of leaving nodes, as a real one does when its sessions have finished."""
-        for node_id, record in self.cluster.nodes.items():
-            if record.state == "draining" and (own := self.cluster.epochs.get(node_id)):
-                self.nodes[node_id].run(lambda n=self.nodes[node_id]: Task(n.liveness.resign()))()
-                self._order(EndEpoch(own.epoch))
-        self.time.later(1, self._let_leave)
 
     def _hand_over(self) -> None:
         group_id = self.random.choice(DATA_GROUPS)

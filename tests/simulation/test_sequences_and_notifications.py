@@ -1,8 +1,4 @@
-"""Every process draws from one sequence and notifies, while leaders crash, pause and are cut off.
-
-The world stands in for the global lock: the next sender goes when the last has returned, or its
-epoch has ended.
-"""
+"""Every process draws from one sequence and notifies, while leaders crash, pause and are cut off."""
 
 from __future__ import annotations
 
@@ -14,14 +10,14 @@ from typing import Any
 
 import pytest
 
-from cluster import features
-from cluster.transport.config import WIRE_VERSION
+from nodedb.kv.metadata.notification_order import NotificationOrder
 from nodedb.runtime.waiter import Interrupts, Runner
+from nodedb.server.member.transactions.notify_log import EARLY_BYTES_MAX, TICK_SECONDS, NotifyLog
 from nodedb.server.member.transactions.sequence_calls import SequenceCalls
-from nodedb.server.older_clusters.notify_calls import NotifyCalls
+from nodedb.txn.participants import Level
 from nodedb.txn.sequences.sequences import Sequences
 from sql.catalog.descriptor import Sequence
-from sql.errors import SqlError
+from sql.errors import SqlError, StatementCompletionUnknown
 from tests.lib.raft_checks import Violation
 from tests.simulation.calls import raise_bugs
 from tests.simulation.calm import Calm
@@ -31,8 +27,8 @@ from tests.simulation.canaries.table import (
     nothing,
     require,
 )
-from tests.simulation.distributed import DistributedMember
-from tests.simulation.scene import wait_for
+from tests.simulation.distributed_member import DistributedMember
+from tests.simulation.scene import X, wait_for
 
 SEEDS = range(1, 5)
 COUNTER = Sequence(
@@ -61,19 +57,22 @@ class SharingMember(DistributedMember):
         SequenceCalls(
             self.sequences, metadata, self.leadership, self.liveness, self.groups.calls.requests
         ).attach()
-        self.announcer = NotifyCalls(
-            self, self.liveness, lambda: self.leadership.leader_term, self, self._lose
+        self.manager.table_locks._has_global_locks = lambda: False  # Those need sessions.
+        self.log = NotifyLog(
+            self,
+            self.metadata.notifications,
+            liveness=self.liveness,
+            host=self.leadership,
+            transactions=self.manager,
+            on_lost=self._lose,
         )
-        self.announcer.attach()
+        self.log.attach()
+        self.repeat("notifications", TICK_SECONDS, self.log.tick)
         for work in (self._draw, self._notify):
             self.repeat("client", 0.1, partial(self._begin, work))
 
     def _begin(self, work: Any) -> None:
-        if (
-            self.world.is_busy
-            and self.manager.coordination.is_distributed
-            and self.liveness.may_serve
-        ):
+        if self.world.is_busy and self.manager.epoch and self.liveness.may_serve:
             Runner(work(), raise_bugs).step()
 
     async def _draw(self) -> None:
@@ -86,67 +85,65 @@ class SharingMember(DistributedMember):
             drawn.add(value)
 
     async def _notify(self) -> None:
-        world, epoch = self.world, self.liveness.epoch
-        if world.holder and world.holder not in world.ended_at:
-            self.liveness.suspect(world.holder)
-            return
-        world.holder, world.commit_count = epoch, world.commit_count + 1
-        number = world.commit_count
-        news = self.announcer.news_of(1, number, [("channel", str(n)) for n in range(150)])
+        with contextlib.suppress(SqlError):
+            transaction = await self.coordinator.begin(Level.READ_COMMITTED)
+            try:
+                await self._commit(transaction)
+            except SqlError:
+                await transaction.rollback()
+
+    async def _commit(self, transaction: Any) -> None:
+        """Commit a row with notifications. Some are too large to be answered early."""
+        world, name = self.world, transaction.id
+        padding = "x" * EARLY_BYTES_MAX * (self.random.random() < 0.02)
+        news = self.log.news_of(1, name, [("channel", padding), ("channel", "last")])
+        transaction.put((0, X + name.to_bytes(8, "big")), b"x", 0)
         try:
-            await news.foretell()
-        except SqlError:
-            await news.call_off(may_have_committed=False)
-        else:
-            await self.manager.pause(world.commit_seconds)
-            await self._commit(news, epoch, number)
-        if self.liveness.epoch == epoch == world.holder:
-            world.holder = 0
-
-    async def _commit(self, news: Any, epoch: int, number: int) -> None:
-        world = self.world
-        if epoch in world.ended_at:
+            await news.foretell(transaction._transaction)
+            world.owed |= {(each, name) for each in world.listening()}
+            timestamp = await transaction.commit()
+        except SqlError as error:
+            news.call_off(may_have_committed=isinstance(error, StatementCompletionUnknown))
+            raise
+        world.commit_count += 1
+        is_in_doubt = world.commit_count % 7 == 0
+        await self.manager.pause(self.random.uniform(0.5, 1) * world.commit_seconds)
+        if is_in_doubt:
+            news.call_off(may_have_committed=True)
             return
-        listening = world.listening()
-        world.owed |= {(each, number) for each in listening}
-        await self.manager.pause(world.commit_seconds)
-        if number % 7 == 0:
-            await news.call_off(may_have_committed=True)
-            return
-        await news.tell()
-        if epoch not in world.ended_at:
-            for each in listening & world.listening():
-                if number not in world.heard[each]:
-                    world.wrong.append(f"{number} is not heard")
+        await news.tell(timestamp)
+        await self.log.catch_up()
+        if self.liveness.epoch == transaction.epoch and (transaction.epoch, name) in world.owed:
+            world.wrong.append(f"{name} is not heard")
 
-    def _lose(self, _database_id: int, _channels: object) -> None:
-        self.world.owed.discard((self.liveness.epoch, self.announcer._heard_last.process_id))
+    def _lose(self, _database_id: int | None, _channels: object) -> None:
+        self.world.owed = {each for each in self.world.owed if each[0] != self.liveness.epoch}
 
-    def deliver(self, _database_id: int, number: int, notifications: list[Any]) -> None:
-        if ("channel", "149") not in notifications:
-            return
-        self.world.owed.discard((self.liveness.epoch, number))
-        heard = self.world.heard[self.liveness.epoch]
-        if self.liveness.epoch and heard and number <= heard[-1]:
-            self.world.wrong.append(f"{number} is heard after {heard[-1]}")
-        heard.append(number)
+    def deliver(self, _database_id: int, name: int, notifications: list[Any]) -> None:
+        assert notifications[-1] == ("channel", "last")
+        world, epoch = self.world, self.liveness.epoch
+        world.owed.discard((epoch, name))
+        heard, timestamps = world.heard[epoch], world.outcomes
+        if not timestamps.get(name):
+            world.wrong.append(f"{name} is heard, and has not committed")
+        elif epoch and heard and (name in heard or timestamps[name] < timestamps[heard[-1]]):
+            world.wrong.append(f"{name} is heard after {heard[-1]}")
+        heard.append(name)
 
 
 class SharingWorld(Calm):
     member_type = SharingMember
-    first_version = features.DISTRIBUTED.version
-    """From version 12 on, notifications go through the metadata log instead."""
     is_busy = False
     commit_seconds = 0.05
 
     def __init__(self, seed: int) -> None:
         print(f"seed {seed}")
         self.owed: set[tuple[int, int]] = set()
-        """(epoch, commit) of listeners that have neither heard nor lost their connections."""
+        """(epoch, transaction) of listeners that have neither heard nor lost their connections."""
         super().__init__(seed)
         self.drawn: set[int] = set()
         self.heard: dict[int, list[int]] = defaultdict(list)
-        self.holder = self.commit_count = 0
+        self.commit_count = 0
         self.wrong: list[str] = []
 
     def listening(self) -> set[int]:
@@ -176,12 +173,10 @@ class SharingWorld(Calm):
     def check_owed(self) -> None:
         self.is_busy = False
         self.pass_time(12)
-        if owed := [each for each in self.owed if each[0] in self.listening()]:
+        require(not self.wrong, str(self.wrong))
+        committed = [each for each in self.owed if self.outcomes.get(each[1])]
+        if owed := [each for each in committed if each[0] in self.listening()]:
             raise Violation(f"lost in silence: {owed}")
-
-
-class NewSharingWorld(SharingWorld):
-    first_version = WIRE_VERSION
 
 
 def the_metadata_leader_goes_and_returns(world: SharingWorld) -> None:
@@ -198,26 +193,33 @@ def the_metadata_leader_goes_and_returns(world: SharingWorld) -> None:
 
 
 def an_announcement_comes_again_after_the_next(world: SharingWorld) -> None:
-    announcer, taken = world.third.announcer, []
-    take = announcer._take
-    announcer._take = lambda *numbered: (taken.append(numbered), take(*numbered))
+    order, entries = world.third.metadata.notifications, []
+    apply = order.apply
+    order.apply = lambda entry: (entries.append(entry), apply(entry))
     for _ in range(2):
         world.do(world.other._notify())
-    assert world.heard[world.third.liveness.epoch] == [1, 2]
-    for numbered in taken:
-        take(*numbered)
-    require(not world.wrong, str(world.wrong))
-
-
-def an_epoch_begins_amid_a_commit_whose_sender_dies(world: SharingWorld) -> None:
-    world.commit_seconds = 4
-    world.third.crash(power_loss=False)
-    world.do(world.leader.liveness.all_applied(0))
-    Runner(world.other._notify(), raise_bugs).step()
     world.pass_time(0.5)
-    world.third.start()
-    world.pass_time(4)
-    assert (world.third.manager.epoch, 1) in world.owed
+    assert len(world.heard[world.third.liveness.epoch]) == 2
+    for entry in entries.copy():
+        assert world._order(entry)
+    world.check_owed()
+
+
+def a_later_commit_closes_its_ticket_first(world: SharingWorld) -> None:
+    world.commit_seconds = 2
+    Runner(world.other._notify(), raise_bugs).step()
+    wait_for(world, lambda: world.commit_count)
+    world.commit_seconds = 0
+    world.do(world.third._notify())
+    world.check_owed()
+    assert len(world.heard[world.leader.liveness.epoch]) == 2
+
+
+def a_sender_dies_after_its_commit(world: SharingWorld) -> None:
+    world.commit_seconds = 4
+    Runner(world.other._notify(), raise_bugs).step()
+    wait_for(world, lambda: world.commit_count)
+    assert world.third.manager.epoch in dict(world.owed)
     world.other.crash(power_loss=False)
     world.other.start()
     world.check_owed()
@@ -237,17 +239,21 @@ CANARIES = {
         the_metadata_leader_goes_and_returns,
         "is drawn twice",
         (Sequences, "forget_all", nothing),
-        scene=NewSharingWorld,
     ),
     "86 every announcement is new": Canary(
         an_announcement_comes_again_after_the_next,
         "is heard after",
-        (NotifyCalls, "_is_new", lambda *_: True),
+        (NotificationOrder, "_is_new", lambda *_: True),
+    ),
+    "86 commits are heard as their tickets close": Canary(
+        a_later_commit_closes_its_ticket_first,
+        "is heard after",
+        (NotificationOrder, "_must_wait", lambda *_: False),
     ),
     "86 listeners are not told of a loss": Canary(
-        an_epoch_begins_amid_a_commit_whose_sender_dies,
+        a_sender_dies_after_its_commit,
         "lost in silence",
-        (NotifyCalls, "_lose_rest", nothing),
+        (NotificationOrder, "follow_epochs", nothing),
     ),
 }
 

@@ -139,16 +139,6 @@ def test_other_tables_are_served_between_the_chunks(groups: tuple[int, ...]) -> 
     scene.expect_committed()
 
 
-def test_an_older_cluster_gets_only_the_entries_that_it_knows() -> None:
-    scene = LongScene()
-    transaction = scene.long_transaction()
-    transaction.applies_by_chunks = False
-    scene.do(transaction.commit())
-    scene.expect_committed()
-    assert scene.paths["LongIntent"]
-    assert not scene.paths["StagedIntent"] + scene.paths["ApplyChunk"]
-
-
 @pytest.mark.parametrize("after", ["RowsChunk", "StagedIntent"])
 def test_a_cancel_before_the_decision_leaves_nothing(after: str) -> None:
     scene = LongScene()

@@ -13,18 +13,21 @@ pytestmark = pytest.mark.quick
 
 
 @pytest.mark.sample(1)
-@pytest.mark.parametrize("seed", range(1, 9))
+@pytest.mark.parametrize("seed", [*range(1, 9), 14, 46])
 def test_no_checker_fires(seed: int) -> None:
     world = TransactionWorld(seed)
     world.run()
     assert len(world.clients.done) > 50
     assert len(world.faults.struck) >= 5
+    assert world.paths["DecidingCommit"]
 
 
 @pytest.mark.sample(1)
-@pytest.mark.parametrize("seed", range(1, 5))
+@pytest.mark.parametrize("seed", [*range(1, 6), 7, 14, 46])
 def test_no_checker_fires_while_leaders_change(seed: int) -> None:
-    HastyWorld(seed).run()
+    world = HastyWorld(seed)
+    world.run()
+    assert world.paths["DecidingCommit"]
 
 
 def test_without_faults_nearly_all_transactions_commit() -> None:

@@ -2,7 +2,8 @@
 
 Nodes, disks, network and faults are those of ``tests.simulation.world``; the groups are the metadata
 group, reduced to its timestamp window, and three data groups. What the clients do is in
-``tests.simulation.workloads``.
+``tests.simulation.workloads``. Every node coordinates, and takes its timestamps in batches. All
+belong to one epoch that never ends; ``tests.simulation.distributed`` has real ones.
 
 Watched all along: the oracle's numbers grow and lie inside the replicated window; versions of a key
 grow; a transaction has one outcome and one timestamp in all groups; nobody is about to write what
@@ -23,6 +24,7 @@ from cluster.errors import ClusterError
 from cluster.metadata.command import TimestampWindow, decode_command
 from cluster.transport.api import TransportError
 from nodedb.kv.group import DataGroup
+from nodedb.kv.leader.group_leader import GroupLeader
 from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
 from nodedb.kv.leader.state import OVERDUE_SECONDS
 from nodedb.kv.locks.table import CONFLICTS
@@ -37,11 +39,15 @@ from nodedb.kv.log_commands import (
 )
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.requests import request as r
-from nodedb.server.older_clusters.central.leader import CentralLeader
+from nodedb.kv.requests.request_locks import Granted, TakeLocks
+from nodedb.runtime.waiter import Runner
 from nodedb.txn.participants import Level
+from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps, TimestampBatch
 from tests.lib.digests import replica_digest
 from tests.lib.raft_checks import Violation
-from tests.simulation.key_value import KeyValueCoordinator
+from tests.simulation.calls import answer_plainly, raise_bugs
+from tests.simulation.commit_kinds import MixingCoordinator
+from tests.simulation.key_value import EPOCH
 from tests.simulation.node import SimulatedMember
 from tests.simulation.oracle_host import OracleHost
 from tests.simulation.workloads import Clients
@@ -51,12 +57,14 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from cluster.metadata.command import Command
-    from nodedb.kv.leader.group_leader import GroupLeader
+    from nodedb.kv.requests.request import OnAnswer
     from nodedb.storage.engine import Engine
     from nodedb.txn.groups.coordinator import Coordinator
 
 DATA_GROUPS = (1, 2, 3)
 TICK_SECONDS = 0.25
+TURN_SECONDS = 0.01
+"""Requests for timestamps are gathered for this long."""
 VERSIONS_KEPT = 3000 << 18
 """Of the collection watermark: timestamps that three seconds take."""
 
@@ -95,9 +103,10 @@ class WatchedGroup(DataGroup):
     def apply(self, value: Any, index: int) -> Iterator[int] | None:
         self._world.check_entry(value)
         if isinstance(value, CommitSteps):
-            *firsts, value = value.steps
+            *firsts, last = value.steps
             for step in firsts:
                 assert self.apply(step, index) is None
+            return self.apply(last, index)
         if not isinstance(value, (RowWrites, OneGroupCommit, Outcome)) or not value.transaction_id:
             return super().apply(value, index)
         transaction_id, timestamp = value.transaction_id, value.commit_timestamp
@@ -125,6 +134,35 @@ class WatchedGroup(DataGroup):
         return super().apply(value, index)
 
 
+class SimulatedWay:
+    """Implements ``nodedb.txn.snapshots.timestamp_batches.OracleWay``."""
+
+    def __init__(self, node: TransactionMember) -> None:
+        self._node = node
+
+    def sample(self, _count: int) -> int:
+        return 0
+
+    def applied_index(self) -> int:
+        return 0
+
+    def flush_soon(self) -> None:
+        self._node.later(TURN_SECONDS, self._node.batches.flush)
+
+    def send(self, request: r.TakeTimestamps, on_answer: OnAnswer) -> None:
+        Runner(self._ask(request, on_answer), raise_bugs).step()
+
+    async def _ask(self, request: r.TakeTimestamps, on_answer: OnAnswer) -> None:
+        node = self._node
+        try:
+            answer = await node.ask(0, request)
+        except r.Unanswered:
+            answer = None
+        if node.random.random() < 0.1:
+            await node.coordinator.pause(node.random.uniform(0, 0.6))
+        on_answer(answer)
+
+
 class TransactionMember(SimulatedMember):
     """A node with the leaders' and the coordinators' side of transactions."""
 
@@ -139,13 +177,14 @@ class TransactionMember(SimulatedMember):
         self._leaders: dict[int, int] = {}
         """Of groups without a replica here: who was said to lead them."""
         super().start()
-        self.calls.handlers.update({"ask": self._on_request, "number": self._on_number})
+        self.calls.handlers["ask"] = self._on_request
         self.newest = NewestTimestamp()
         self.oracle = self.world.make_oracle(self)
         self.leaseholders = {
             group_id: self.world.make_leaseholder(self, group_id) for group_id in DATA_GROUPS
         }
         self.coordinator = self.world.make_coordinator(self)
+        self.batches = BatchedTimestamps(SimulatedWay(self), self.coordinator, self)
         self._look_after(1)
 
     def _look_after(self, count: int) -> None:
@@ -193,10 +232,10 @@ class TransactionMember(SimulatedMember):
         leader: int = self.core(group_id).leader_id or self._leaders.pop(group_id, 0)
         return leader or self.random.choice(list(self.world.nodes))
 
-    async def _call(self, kind: str, group_id: int, payload: bytes) -> bytes:
+    async def _call(self, group_id: int, payload: bytes) -> bytes:
         target = self._target(group_id)
         try:
-            answer = await self.calls.call(target, kind, payload)
+            answer = await self.calls.call(target, "ask", payload)
         except TransportError as error:
             raise r.Unanswered(str(error)) from error
         self._leaders[group_id] = target
@@ -204,32 +243,35 @@ class TransactionMember(SimulatedMember):
 
     async def ask(self, group_id: int, request: r.Request, _payer: object = None) -> r.Answer:
         payload = msgspec.msgpack.encode((group_id, r.encode(request)))
-        answer = r.decode_answer(await self._call("ask", group_id, payload))
+        answer = r.decode_answer(await self._call(group_id, payload))
         if isinstance(answer, r.Refused) and answer.reason == r.NOT_SERVED:
             self._leaders[group_id] = answer.leader_id
         return answer
 
+    def allocate(self) -> TimestampBatch:
+        return self.batches.allocate()
+
     async def _on_request(self, _sender: int, payload: bytes) -> bytes:
         group_id, encoded = msgspec.msgpack.decode(payload)
         request = r.decode_request(encoded)
-        answer = await self.leaseholders[group_id].answer(request)
+        if isinstance(request, r.TakeTimestamps):
+            return r.encode(await self._give(request.count))
+        leader = self.leaseholders[group_id]
+        is_step = isinstance(request, r.Commit | r.Prepare | r.Finish | TakeLocks)
+        answer = await (
+            answer_plainly(leader, request, EPOCH) if is_step else leader.answer(request)
+        )
+        self.world.paths["renewed"] += answer == r.Refused(r.BEFORE_TERM)
         self.world.check_answer(self, group_id, request, answer)
         return r.encode(answer)
 
-    async def allocate(self) -> int:
-        answer = await self._call("number", 0, b"")
-        if answer[0]:
-            return int.from_bytes(answer[1:], "big")
-        self._leaders[0] = answer[1]
-        raise r.Unanswered("another node leads")
-
-    async def _on_number(self, _sender: int, _payload: bytes) -> bytes:
+    async def _give(self, count: int) -> r.Answer:
         try:
-            timestamp = await self.oracle.take()
+            first = await self.oracle.take(count)
         except r.Unanswered:
-            return bytes((0, self.core(0).leader_id))
-        self.world.check_number(self, timestamp)
-        return b"\1" + timestamp.to_bytes(8, "big")
+            return r.Refused(r.NOT_SERVED, self.core(0).leader_id)
+        self.world.check_number(self, first)
+        return r.GivenTimestamps(first, 0)
 
 
 class TransactionWorld(World):
@@ -239,8 +281,7 @@ class TransactionWorld(World):
     group_ids = (0, *DATA_GROUPS)
     safety_seconds = 30.0
     name = " WORLD=transactions"
-    group_type: type[WatchedGroup] = WatchedGroup
-    coordinator_type: type[KeyValueCoordinator] = KeyValueCoordinator
+    coordinator_type: type[Coordinator] = MixingCoordinator
     clients_type: type[Clients] = Clients
 
     def __init__(self, seed: int, size: int = 0) -> None:
@@ -269,23 +310,17 @@ class TransactionWorld(World):
     # The parts of a node
 
     def make_group(self, node: TransactionMember, group_id: int) -> DataGroup:
-        return self.group_type(group_id, node.engine, self)
+        return WatchedGroup(group_id, node.engine, self)
 
     def make_oracle(self, node: TransactionMember) -> OracleHost:
         state = node.machines[0]
         return OracleHost(node.replicator, lambda: state.window, node, node)
 
     def make_leaseholder(self, node: TransactionMember, group_id: int) -> GroupLeader:
-        host = LeaderHost(
-            node.replicator, node, node.newest, lambda: self.number_for_commit(node), node.ask
-        )
-        leaseholder = CentralLeader(node.machines[group_id], host)
+        host = LeaderHost(node.replicator, node, node.newest, node.allocate, node.ask)
+        leaseholder = GroupLeader(node.machines[group_id], host)
         leaseholder.state.overdue_seconds = self.overdue_seconds
         return leaseholder
-
-    async def number_for_commit(self, node: TransactionMember) -> int:
-        """Ask the oracle for a leader that has validated something."""
-        return await node.allocate()
 
     def make_coordinator(self, node: TransactionMember) -> Coordinator:
         coordinator = self.coordinator_type(node.ask, node.allocate, node.newest, node, node.now)
@@ -339,14 +374,21 @@ class TransactionWorld(World):
                 assert isinstance(request, r.Prepare)
                 reads = ReadSet.of(request.reads, request.ranges)
                 self.prepared_reads[group_id, name] = reads
-        elif isinstance(request, r.Lock) and isinstance(answer, r.Locked):
-            name = request.transaction_id
-            self._locks.setdefault((group_id, name), {}).update(request.keys)
-            for (locked_in, other), keys in self.prepared_locks.items():
-                if locked_in == group_id and other != name:
-                    for key, mode in request.keys:
-                        if keys.get(key, 0) & CONFLICTS[mode]:
-                            raise Violation(f"{name} locks what {other} has locked and prepared")
+        elif isinstance(request, TakeLocks) and isinstance(answer, Granted) and answer.lock_lease:
+            versions = zip(request.keys, answer.versions, strict=True)
+            self._check_grant(group_id, request, [key for key, version in versions if version])
+        elif isinstance(request, r.Unlock):
+            locks = self._locks.get((group_id, request.transaction_id), {})
+            for key in (*request.keys, *dict(request.weakened)):
+                locks.pop(key, None)
+
+    def _check_grant(self, group_id: int, request: TakeLocks, keys: list[bytes]) -> None:
+        name, mode = request.transaction_id, request.mode
+        self._locks.setdefault((group_id, name), {}).update(dict.fromkeys(keys, mode))
+        for (locked_in, other), locks in self.prepared_locks.items():
+            is_rival = locked_in == group_id and other != name
+            if is_rival and any(locks.get(key, 0) & CONFLICTS[mode] for key in keys):
+                raise Violation(f"{name} locks what {other} has locked and prepared")
 
     def note_outcome(
         self, group_id: int, transaction_id: int, timestamp: int, keys: list[bytes]
@@ -463,13 +505,6 @@ class HastyWorld(TransactionWorld):
         if not successor and self.random.random() < 0.5:
             seconds = self.random.uniform(0.05, 0.3)
             self.time.later(seconds, lambda: self.change_leader(group_id, leader.node_id))
-
-    async def number_for_commit(self, node: TransactionMember) -> int:
-        """Let an answer of the oracle take its time now and then."""
-        number = await super().number_for_commit(node)
-        if self.random.random() < 0.2:
-            await node.coordinator.pause(self.random.uniform(0, 0.6))
-        return number
 
     def freeze(self, group_id: int) -> None:
         """Let a leader do nothing until another one is elected, and then go on."""

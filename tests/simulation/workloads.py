@@ -100,7 +100,10 @@ class Clients:
         if not servers:
             self.world.time.later(0.5, lambda: self._go_on(client))
             return
-        self._begin(self.chance.choice(self.kinds)(self, client, self.chance.choice(servers)))
+        self._begin(self._next_kind()(self, client, self.chance.choice(servers)))
+
+    def _next_kind(self) -> type[Attempt]:
+        return self.chance.choice(self.kinds)
 
     def servers(self) -> list[Any]:
         """Return the nodes that a client may turn to."""

@@ -6,13 +6,13 @@ from functools import partial
 from cluster.metadata.command import WantVshards
 from cluster.raft.message import AppendRequest
 from nodedb.kv.leader.group_leader import GroupLeader
-from nodedb.kv.requests import request as r
 from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
 from tests.simulation.calm import Calm
 from tests.simulation.canaries.table import comes_true, nothing, require
-from tests.simulation.distributed import DistributedMember, OwnStatements, OwnTransaction, admit
+from tests.simulation.distributed_member import DistributedMember
+from tests.simulation.keyed_transactions import KeyedTransaction, Statements
 from tests.simulation.keyed_workloads import HOME_LISTS, LIST_HOMES, place_of
 from tests.simulation.led_homes import CREATE_HOMES
 from tests.simulation.scene import append
@@ -51,18 +51,11 @@ def _pass(holds, deliver, *message) -> None:
         deliver()
 
 
-class SceneTransaction(OwnTransaction):
+class SceneTransaction(KeyedTransaction):
     def __init__(self, node, level: Level) -> None:
         super().__init__(node, level)
         self._transaction.process_id += 1000 * node.node_id  # Unique in the cluster.
-        self.participants = self._transaction.participants
         self.participants.homes.update(LIST_HOMES)
-
-
-class SceneStatements(OwnStatements):
-    async def begin(self, level: Level) -> SceneTransaction:
-        await admit(self._node)
-        return SceneTransaction(self._node, level)
 
 
 class SceneMember(DistributedMember):
@@ -70,7 +63,7 @@ class SceneMember(DistributedMember):
 
     def start(self) -> None:
         super().start()
-        self.coordinator = SceneStatements(self)
+        self.coordinator = Statements(self, SceneTransaction)
         self.placing._follow_plan = self.placing._step_group = nothing
         self.manager.table_locks._has_global_locks = lambda: False  # Those need sessions.
         requests = self.groups.calls.requests
@@ -87,7 +80,7 @@ class SceneMember(DistributedMember):
             _pass(scene.answer_holds, self.run(partial(reply, given)), *message)
 
         def deliver() -> None:
-            answer(group_id, scene.as_sent(request), epoch, last_cutover, on_answer, *rest, **how)
+            answer(group_id, request, epoch, last_cutover, on_answer, *rest, **how)
             if leader := self.groups.leaseholders.get(group_id):
                 scene.watch(scene.check_holds, group_id, leader)
 
@@ -123,9 +116,6 @@ class ClusterScene(Calm):
             check(*arguments)
         except Violation as violation:
             self.errors.texts.append(str(violation))
-
-    def as_sent(self, request: r.Request) -> r.Request:
-        return request
 
     # Time
 

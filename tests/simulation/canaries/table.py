@@ -11,7 +11,7 @@ from contextlib import contextmanager
 import pytest
 
 from tests.lib.raft_checks import Violation
-from tests.simulation.moves import Errors
+from tests.simulation.distributed import Errors
 
 SEED = int(os.environ.get("NODEDB_SIM_SEED", "1"))
 """It decides delays, clocks and elections. A scenario has to hold, and to catch, with any."""

@@ -177,6 +177,17 @@ def a_lock_is_lost_with_its_leader(scene):
     scene.expect(A, b"b")
 
 
+def a_lock_is_lost_before_a_commit_in_one_step(scene):
+    """The coordinator leads the group when it locks, and again when it commits."""
+    scene.lead(2, scene.leader)
+    transaction = scene.appending(b"a", A)
+    scene.lead(2, scene.far)
+    scene.append(b"b", A)
+    scene.lead(2, scene.leader)
+    scene.outcome(Task(transaction.commit()))
+    scene.expect(A, b"b")
+
+
 def a_leader_goes_and_returns_while_the_oracle_is_asked(scene):
     oracle, commit = _await_timestamp(scene, scene.appending(b"a", A))
     scene.lead(2, scene.far)
@@ -200,6 +211,16 @@ def a_commit_is_read_before_it_is_applied(scene, key=A, group_id=2):
     entries.release()
     assert scene.result(commit) <= reader.snapshot
     require(scene.result(reading) == [b"a"], MISSED)
+
+
+def a_commit_comes_after_a_read(scene):
+    transaction, request = scene.appending(b"a", A), scene.hold(r.Commit)
+    commit = scene.start_until(request, transaction.commit())
+    reader = scene.snapshot()
+    assert scene.do(read(reader, A)) == [None]
+    request.release()
+    scene.result(commit)
+    require(scene.do(read(reader, A)) == [None], MISSED)
 
 
 def a_commit_follows_one_that_has_asked_the_oracle(scene):
@@ -471,6 +492,13 @@ class JoinsWhatHasLeft(CommitBatcher):
         self._validated.append((request, pending, reply))
 
 
+class TakesTheSendersTimestamp(CommitBatcher):
+    def number(self, request, pending, reply):
+        brought, pending.bound = Waiter(), request.renewed
+        brought.set_result(request.renewed + 1)
+        _started(self._number_all(brought, [(request, pending, reply)], self._state.term))
+
+
 class EarlyTimestamp(TwoPhaseCommit):
     async def prepare_all(self, groups, primary):
         timestamp = await self._coordinator.timestamp(10)
@@ -516,6 +544,10 @@ class EditedOnArrival(Commits):
 class EditedUnderALock(Validator):
     def _check_lock_lease(self, request, keys):
         super()._check_lock_lease(request, () if request.preconditions == [] else keys)
+
+
+def _admits_without_lease(local, name, _lock_lease, *rest, admits=LocalCalls.admits):
+    return admits(local, name, 0, *rest)
 
 
 def _without_read_groups(participants):
@@ -626,8 +658,16 @@ CANARIES = {
     "27 locks of the prepared in memory": Canary(
         a_prepared_lock_meets_a_new_leader, "has locked and prepared", part(LocksVolatile)
     ),
+    "27 a commit in one step outlives its locks": Canary(
+        a_lock_is_lost_before_a_commit_in_one_step,
+        LOST,
+        (LocalCalls, "admits", _admits_without_lease),
+    ),
     "28 the lock lease is not checked": Canary(
         a_lock_is_lost_with_its_leader, LOST, (Validator, "_check_lock_lease", nothing)
+    ),
+    "72 a timestamp from before the pending writes": Canary(
+        a_commit_comes_after_a_read, MISSED, part(TakesTheSendersTimestamp)
     ),
     "72 joins a request that has left": Canary(
         a_commit_follows_one_that_has_asked_the_oracle, MISSED, part(JoinsWhatHasLeft)

@@ -5,6 +5,7 @@ from functools import partial
 import pytest
 
 from nodedb.kv.keys import prefix_range
+from nodedb.kv.leader.copies import Copies
 from nodedb.kv.leader.moves import VshardMoves
 from nodedb.kv.leader.validation import Validator
 from nodedb.kv.requests import move_requests as m
@@ -12,42 +13,11 @@ from nodedb.kv.requests import request as r
 from nodedb.kv.vshards.hidden_vshards import HiddenVshards
 from nodedb.kv.vshards.vshard_fences import CopyNotes, VshardFences
 from nodedb.txn.groups.routing import Routing
-from tests.lib.small_cluster import Task
-from tests.simulation.canaries.cluster_scene import LEFT, LOST, MISSED, A, B, ClusterScene, read
+from tests.simulation.canaries.cluster_scene import LEFT, LOST, MISSED, A, read
+from tests.simulation.canaries.hashed_scene import HashedScene
 from tests.simulation.canaries.table import Canary, each_of, nothing, require
 from tests.simulation.keyed_workloads import place_of
 from tests.simulation.scene import X, Y
-
-NEW = X + b"new"
-"""A key of the same vshard."""
-
-
-class HashedScene(ClusterScene):
-    def __init__(self, seed: int) -> None:
-        super().__init__(seed)
-        self.move(X, 2)
-
-    def move_until(self, kind, group_id=None, key=X):
-        hold = self.hold(kind, group_id)
-        self.want(key, 3)
-        self.until(lambda: hold.held)
-        return hold
-
-    def start_stray_write(self, *, is_long=False, decided_in=None) -> Task:
-        """Write ``NEW`` to group 2 without a lock, as a process does that knows of no move."""
-        participants = self.begin(self.far).participants
-        if decided_in:
-            participants.writes[decided_in] = {B: (place_of(B), B, b"s")}
-        participants.writes[2] = {NEW: (place_of(NEW), NEW, b"s")}
-        participants.is_long = participants.applies_by_chunks = is_long
-        return Task(participants.commit())
-
-    def end_move(self, hold, write: Task) -> None:
-        self.pass_time(0.2)
-        if hold is not None:
-            hold.release()
-        self.await_move(X, 3)
-        self.expect(NEW, b"s" if self.outcome(write) == "ok" else None)
 
 
 def a_row_is_written_after_its_copy(scene, key=X, *, is_long=False):
@@ -57,6 +27,36 @@ def a_row_is_written_after_its_copy(scene, key=X, *, is_long=False):
     fence.release()
     scene.await_move(key, 3)
     scene.expect(key, b"ab")
+
+
+def a_stray_write_comes_before_the_fence(scene, *, is_long=False):
+    fence = scene.move_until(m.FenceCut)
+    write = scene.start_stray_write(is_long=is_long)
+    scene.end_move(fence, write)
+    assert write.outcome == "ok"
+
+
+def a_commit_is_on_its_way_when_a_copy_begins(scene):
+    transaction, request = scene.appending(b"a", X, at=scene.far), scene.hold(r.Commit, 2)
+    commit = scene.start_until(request, transaction.commit())
+    fence = scene.move_until(m.FenceCut)
+    fence.release()
+    scene.pass_time(0.2)
+    request.release()
+    scene.result(commit)
+    scene.await_move(X, 3)
+    scene.expect(X, b"a")
+
+
+def a_new_leader_is_told_late_to_take_notes(scene):
+    """A duplicate of the mover's first request arrives after a write that nobody has noted."""
+    fence = scene.move_until(m.FenceCut)
+    duplicate = r.NoteWrites(scene.near.machines[2].notes.copy_id, (place_of(X),))
+    write = scene.start_stray_write()
+    scene.result(write)
+    scene.lead(2, scene.far)
+    scene.do(scene.leader.groups.ask(2, duplicate))
+    scene.end_move(fence, write)
 
 
 def a_stray_write_meets_the_fence(scene):
@@ -145,6 +145,11 @@ async def _stage_unnoted(moves, request):
     return await moves._commits.stage(request)
 
 
+def _notes_of_any_term(copies, copy_id, term, notes_of=Copies.notes_of):
+    notes = copies._group.notes
+    return notes_of(copies, copy_id, term if notes is None else notes.term)
+
+
 def _where_it_is_now(routing, vshard, _timestamp=0, group_at=Routing.group_at):
     return group_at(routing, vshard)
 
@@ -159,6 +164,18 @@ CANARIES = {
     ),
     "76 chunks during a copy are not noted": Canary(
         partial(a_row_is_written_after_its_copy, is_long=True), LOST, NO_NOTES
+    ),
+    "76 stray writes during a copy are not noted": Canary(
+        a_stray_write_comes_before_the_fence, LOST, NO_NOTES
+    ),
+    "76 stray chunks during a copy are not noted": Canary(
+        partial(a_stray_write_comes_before_the_fence, is_long=True), LOST, NO_NOTES
+    ),
+    "76 a commit from before the copy is not noted": Canary(
+        a_commit_is_on_its_way_when_a_copy_begins, LOST, NO_NOTES
+    ),
+    "76 notes that began late are trusted": Canary(
+        a_new_leader_is_told_late_to_take_notes, LOST, (Copies, "notes_of", _notes_of_any_term)
     ),
     "76 no fence": Canary(
         a_stray_write_meets_the_fence, LOST, (Validator, "_check_fences", nothing)

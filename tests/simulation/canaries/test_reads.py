@@ -14,6 +14,7 @@ from nodedb.kv.leader.reads import Reads
 from nodedb.kv.leader.state import LeaderState
 from nodedb.kv.locks.table import ROW_KEY_SHARE
 from nodedb.kv.requests import request as r
+from nodedb.kv.requests.request_locks import InspectKeys
 from nodedb.server.member.groups.group_timestamps import GroupTimestamps
 from nodedb.server.member.leadership import leadership
 from nodedb.txn.coordination.distributed import DistributedCoordination
@@ -29,7 +30,7 @@ from tests.simulation.led_homes import table_of
 READS = {
     "get": lambda timestamp: r.Get(A, place_of(A), timestamp),
     "read": lambda timestamp: r.Read((A,), timestamp),
-    "look": lambda _: r.Look((A,)),
+    "look": lambda _: InspectKeys(0, [A], [place_of(A)]),
     "scan": lambda timestamp: r.Scan(A, A + b"\xff", timestamp, 10),
 }
 ORPHAN = "a child outlives its parent"
