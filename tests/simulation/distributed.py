@@ -18,13 +18,12 @@ from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from cluster.ids import METADATA_GROUP, VSHARD_COUNT
-from cluster.metadata.command import EndEpoch, WantVshards
+from cluster.metadata.command import WantVshards
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX, vshard_of
 from nodedb.kv.log_commands import RowWrites
 from nodedb.kv.requests import request as r
 from sql.errors import SnapshotTooOld
 from tests.lib.raft_checks import Violation
-from tests.lib.small_cluster import Task
 from tests.simulation.distributed_member import KEPT_SECONDS, DistributedMember
 from tests.simulation.keyed_workloads import (
     ChildInsert,
@@ -172,7 +171,6 @@ class DistributedWorld(PlacementWorld, TransactionWorld):
         for _ in range(2):
             self.time.later(self.random.uniform(2, self.safety_seconds - 4), self._silence)
         self._suspect()
-        self._let_leave()
 
     def move_vshards(self) -> None:
         """Want some vshards elsewhere, among them maybe those that all clients use."""
@@ -200,14 +198,6 @@ class DistributedWorld(PlacementWorld, TransactionWorld):
             node.run(partial(node.liveness.suspect, epoch))()
         if not self.clients.is_over:
             self.time.later(0.3, self._suspect)
-
-    def _let_leave(self) -> None:
-        """End the epochs of leaving nodes, as a real one does when its sessions have finished."""
-        for node_id, record in self.cluster.nodes.items():
-            if record.state == "draining" and (own := self.cluster.epochs.get(node_id)):
-                self.nodes[node_id].run(lambda n=self.nodes[node_id]: Task(n.liveness.resign()))()
-                self._order(EndEpoch(own.epoch))
-        self.time.later(1, self._let_leave)
 
     async def hold_up(self, node: DistributedMember, request: r.Request) -> None:
         """Let later requests for locks overtake one that gives some back."""

@@ -12,15 +12,17 @@ from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
+from cluster.metadata.departure import is_emptied
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.transport.methods import CATALOG
+from nodedb.runtime.waiter import Runner
 from nodedb.server.member.data_groups import DataGroups
 from nodedb.server.member.leadership.leadership import DataLeadership
 from nodedb.server.member.leadership.serving import Serving, make_liveness
 from nodedb.server.member.transactions.global_locks import GlobalLockWiring
-from nodedb.server.node.coordination import CoordinationChoice
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.snapshots.mvcc_gc import GarbageCollector, Horizon, LeaderVersions
+from tests.simulation.calls import raise_bugs
 from tests.simulation.keyed_transactions import Statements
 from tests.simulation.placement import ClusterMachine, PlacementMember
 from tests.simulation.transactions import DATA_GROUPS, WatchedGroup
@@ -73,12 +75,14 @@ class DistributedMember(PlacementMember):
         self._allocate = self.manager.allocate_timestamp
         self.manager.allocate_timestamp = self._allocate_noted  # type: ignore[method-assign]
         self.router.coordinator.ask = self._ask
-        CoordinationChoice(member, self.groups, self.manager, self.metadata).start()
+        self.groups.start()
         self.coordinator = Statements(self)
         self.replicator.remove_group = lambda *_: False
         self._give, self.manager.timestamps.give = self.manager.timestamps.give, self._give_noted
         self.metadata.on_cluster_change.append(partial(self.world.note_epochs, self))
         self.repeat("liveness", 0.2, partial(self.liveness.tick, self._is_live))
+        self._has_drained = False
+        self.repeat("leaving", 0.5, self._leave)
         # Groups ask for the outcome of a cutover; other global locks would need sessions.
         wiring = GlobalLockWiring.__new__(GlobalLockWiring)
         wiring._transactions, wiring._liveness = self.manager, self.liveness
@@ -118,7 +122,19 @@ class DistributedMember(PlacementMember):
 
     async def _ask(self, group_id: int, request: r.Request, payer: Any = None) -> r.Answer:
         await self.world.hold_up(self, request)
-        return await self.groups.ask(group_id, request, payer)
+        return await self.groups.calls.ask(group_id, request, payer)
+
+    def _leave(self) -> None:
+        """End a decommission as a node does: resign, and start again if it is taken back."""
+        cluster = self.metadata.cluster
+        self._has_drained |= is_emptied(cluster, self.node_id)
+        record = cluster.nodes.get(self.node_id)
+        if not self._has_drained or record is None:
+            return
+        if record.state == "active":
+            self.world.crash(self, power_loss=False, down_seconds=0.1)
+        elif record.state == "draining":
+            Runner(self.liveness.resign(), raise_bugs).step()
 
     def _collect_in(self, leaseholder: GroupLeader) -> None:
         group = leaseholder.group

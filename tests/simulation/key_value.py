@@ -37,7 +37,6 @@ class KeyValueTransaction(Participants):
     """Reads, locks and writes keys whose groups the caller names."""
 
     epoch = EPOCH
-    applies_by_chunks = True
 
     def __init__(self, coordinator: Coordinator, timestamp: int, level: Level) -> None:
         super().__init__(

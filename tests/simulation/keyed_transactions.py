@@ -143,7 +143,6 @@ class KeyedTransaction:
         self.participants.writes.setdefault(group_id, {})[key] = place_of(key), key, payload
 
     async def _commit_unrouted(self) -> None:
-        self.participants.applies_by_chunks = True
         try:
             await self.participants.commit(partial(self._manager.check_epoch, self._transaction))
         except SqlError:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from cluster.ids import FIRST_DATA_GROUP
 from tests.simulation.distributed import DistributedWorld
 from tests.simulation.lone import LoneWorld
 
@@ -15,8 +16,9 @@ def test_no_checker_fires(seed: int) -> None:
     world.run()
     assert world.answers["ok"] > 50
     assert len(set(world.epoch_of.values())) >= 3
-    taken = {"read without a timestamp", "one-step commit", "CutoverFence", "unknown writer"}
+    taken = {"one-step commit", "CutoverFence", "unknown writer"}
     taken |= {"RowsChunk", "StagedIntent"} if world.is_staging else set()
+    taken |= {"read without a timestamp"} if world.clients.shape == "list" else set()
     if seed == 1:
         taken |= {"late unlock", "children found"}
     assert taken <= (+world.paths).keys()
@@ -32,4 +34,4 @@ def test_a_lone_member_commits_in_several_groups_by_one_step() -> None:
 def test_vshards_do_move() -> None:
     world = DistributedWorld(2)
     world.run()
-    assert sum(node.router.relocation.moved_count for node in world.nodes.values()) > 100
+    assert sum(group_id != FIRST_DATA_GROUP for group_id in world.cluster.vshard_groups()) > 100

@@ -57,7 +57,6 @@ class SharingMember(DistributedMember):
         SequenceCalls(
             self.sequences, metadata, self.leadership, self.liveness, self.groups.calls.requests
         ).attach()
-        self.manager.table_locks._has_global_locks = lambda: False  # Those need sessions.
         self.log = NotifyLog(
             self,
             self.metadata.notifications,

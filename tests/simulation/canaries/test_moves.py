@@ -55,7 +55,7 @@ def a_new_leader_is_told_late_to_take_notes(scene):
     write = scene.start_stray_write()
     scene.result(write)
     scene.lead(2, scene.far)
-    scene.do(scene.leader.groups.ask(2, duplicate))
+    scene.do(scene.leader.groups.calls.ask(2, duplicate))
     scene.end_move(fence, write)
 
 

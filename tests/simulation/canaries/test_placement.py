@@ -56,6 +56,21 @@ def a_voter_leaves_while_the_learner_is_behind(scene):
     scene.heal_and_compare()
 
 
+def a_learner_falls_behind_between_two_steps(scene):
+    assert scene._order(_join(4))
+    scene.until(lambda: scene.core(4).commit_index)
+    scene.pass_time(1)
+    placing = scene.newest_leader(GROUP).placing
+    placing._step_group = nothing
+    scene.drops.append(lambda m: (m.group_id, m.recipient) == (GROUP, 4))
+    scene.commit(2 * LACKING_MAX)
+    assert scene._order(StartDecommission(3))
+    scene.pass_time(0.5)
+    del placing._step_group
+    scene.pass_time(3)
+    scene.heal_and_compare()
+
+
 def a_replica_leaves_and_returns(scene):
     """It reads its log from the start, and hears nothing more once it was the only voter there."""
 
@@ -90,6 +105,11 @@ def _all_caught_up(placer, group_id, replica, view_of=ReplicaPlacer._view):
     return view._replace(match_indexes=dict.fromkeys(view.match_indexes, view.commit_index))
 
 
+def _as_of_the_last_step(placer, group_id, replica, view_of=ReplicaPlacer._view):
+    view = view_of(placer, group_id, replica)
+    return view._replace(commit_index=placer._committed.get(group_id) or view.commit_index)
+
+
 def _remove_first(placer, group_id, replica, nodes, step=ReplicaPlacer._step_group):
     others = set(replica.core.configuration.voters) - {replica.core.node_id}
     for node in nodes:
@@ -113,6 +133,11 @@ CANARIES = {
         a_voter_leaves_while_the_learner_is_behind,
         "votes, and lacks",
         (ReplicaPlacer, "_view", _all_caught_up),
+    ),
+    "promote by an earlier commit index": Canary(
+        a_learner_falls_behind_between_two_steps,
+        "votes, and lacks",
+        (ReplicaPlacer, "_view", _as_of_the_last_step),
     ),
     "remove before add": Canary(
         a_voter_leaves_while_the_learner_is_behind,
