@@ -56,9 +56,6 @@ from nodedb.kv.log_commands import (
     CollectGarbage,
     CommitSteps,
     Completed,
-    Completing,
-    CompletionRecord,
-    Completions,
     CopiedRows,
     CopyAdvanced,
     CopyBegun,
@@ -175,7 +172,6 @@ class DataGroup:
         """Transactions whose rows wait for the decision on their catalog change."""
         self.chunks = TransactionChunks(self._meta, self.cold)
         self.staged = StagedRows(self._meta, self.chunks, self._apply_slice, self._take_back)
-        self.completions: Completions | None = None
         self.records = TransactionRecords(
             self._meta, self._apply_timestamped, self.chunks, self._run_slices
         )
@@ -202,8 +198,6 @@ class DataGroup:
         self._load_state()
         self._emptied = load_emptied(self._meta)
         self._spaces = VersionSpaces(self.rows, self.history, self.vshard_keys, self.vshard_bytes)
-        if self.completions is not None:
-            self.completions.reset(self.last_timestamp)
         self.records.load(self.last_timestamp)
         self.journal.load()
 
@@ -275,9 +269,7 @@ class DataGroup:
             for _ in slices:
                 pass
 
-    def apply(
-        self, value: LogCommand | LongWrites | Completing, index: int
-    ) -> Iterator[int] | None:
+    def apply(self, value: LogCommand | LongWrites, index: int) -> Iterator[int] | None:
         """Apply one log command. The caller keeps track of the applied index.
 
         For a large write this returns an iterator, which the caller must run to apply the slices.
@@ -326,13 +318,8 @@ class DataGroup:
                 | VshardFence()
             ):
                 return self.records.apply(value, self.last_timestamp)
-            case Completing():
-                return self._complete(value.completion, self.apply(value.wrapped, 0))
-            case Completed():
-                inner = decode_log_command(value.wrapped) if value.wrapped else None
-                return self._complete(
-                    value.completion, None if inner is None else self.apply(inner, 0)
-                )
+            case Completed() if value.wrapped:
+                return self.apply(decode_log_command(value.wrapped), 0)
             case CopyBegun() | CopiedRows() | SweptRows():
                 self._apply_hidden(value)
             case CopyAdvanced():
@@ -359,20 +346,6 @@ class DataGroup:
                 self._apply_writes(timestamp, writes, is_commit=False)
         elif not self.records.vshard_fences.standing:  # A cutover relies on its copy.
             self._hidden.begin(value)
-
-    def _complete(
-        self, completion: CompletionRecord, slices: Iterator[int] | None
-    ) -> Iterator[int] | None:
-        """Record a request's completion once all of its writes are applied."""
-        if slices is not None:
-            return self._complete_after(completion, slices)
-        if self.completions is not None:
-            self.completions.add(completion, self.last_timestamp)
-        return None
-
-    def _complete_after(self, completion: CompletionRecord, slices: Iterator[int]) -> Iterator[int]:
-        yield from slices
-        self._complete(completion, None)
 
     # Rows that wait for the decision on the catalog change they belong to. They lie beside the
     # group's small state, so a snapshot carries them, and a new leader finds them.
@@ -401,12 +374,9 @@ class DataGroup:
         slices: Iterator[list[Write]] | None = None
         if timestamp and transaction_id in self.chunks.counts:
             slices = self.chunks.take(transaction_id, slice_count)
-        completion: CompletionRecord | None = None
         for payload in prepared.wrapped if timestamp else ():
             command = decode_log_command(payload)
-            if isinstance(command, Completed):
-                completion = command.completion
-            elif not isinstance(command, RowWrites):
+            if not isinstance(command, RowWrites):
                 self.apply(command, 0)
             elif len(command.writes) > APPLY_SLICE_ROWS:
                 assert slices is None, "one kind of rows for each transaction"
@@ -414,12 +384,10 @@ class DataGroup:
             else:
                 self._apply_writes(timestamp, command.writes)
         if slices is not None:
-            rest = self._finish_long(timestamp, slices, transaction_id)
-            return rest if completion is None else self._complete(completion, rest)
+            return self._finish_long(timestamp, slices, transaction_id)
         self._forget_prepared(transaction_id)
         self.last_timestamp = max(self.last_timestamp, timestamp)
-        dropping = self.chunks.drop(transaction_id)  # Only an abort has any here.
-        return dropping if completion is None else self._complete(completion, dropping)
+        return self.chunks.drop(transaction_id)  # Only an abort has any here.
 
     def _finish_long(
         self, timestamp: int, slices: Iterator[list[Write]], transaction_id: int

@@ -36,7 +36,7 @@ SCHEMA_CHANGE_STORAGE_ID: Final = 2
 """The durable state of running schema changes (``nodedb.derived.index_build.records``)."""
 
 REQUEST_STORAGE_ID: Final = 3
-"""Answers to forwarded requests, in an older cluster with several data groups."""
+"""Answers to forwarded requests in a cluster below version 9. A change-over clears them."""
 
 FIRST_TABLE_STORAGE_ID: Final = (4).to_bytes(4, "big")
 """Keys below it are the system's own; they are all in the first data group."""

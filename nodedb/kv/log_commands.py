@@ -10,7 +10,7 @@ payload is a tombstone. Keys are ``storage_id:4 | index_id:2 | encoded columns``
 from __future__ import annotations
 
 import struct
-from typing import TYPE_CHECKING, Final, NamedTuple, Protocol, Union
+from typing import TYPE_CHECKING, Final, NamedTuple, Union
 
 import msgspec
 
@@ -72,35 +72,8 @@ class FinishPrepared(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
     commit_timestamp: int
 
 
-class CompletionRecord(NamedTuple):
-    """The result of one request.
-
-    ``origin`` identifies one run of the gateway's process, and ``number`` counts its requests.
-    ``answer`` is the result as the gateway needs it, or b"" if that was too long to keep.
-    """
-
-    origin: int
-    number: int
-    answer: bytes
-
-    @property
-    def name(self) -> tuple[int, int]:
-        """The request's identity, which is the same for every retry."""
-        return self.origin, self.number
-
-
-class Completions(Protocol):
-    """Remembers the completion records that a group applies. Only older clusters write them."""
-
-    def add(self, completion: CompletionRecord, timestamp: int) -> None:
-        """Record a committed request."""
-
-    def reset(self, timestamp: int) -> None:
-        """Forget all records, because the group's state was replaced."""
-
-
 class Completed(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
-    """A log command of an older cluster, with the completion record of its request.
+    """A command in the log of a cluster below version 16. Only ``wrapped`` matters any more.
 
     ``wrapped`` is the encoded command. It is b"" if there is none, and inside ``PreparedRows``.
     """
@@ -109,11 +82,6 @@ class Completed(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     number: int
     answer: bytes
     wrapped: bytes
-
-    @property
-    def completion(self) -> CompletionRecord:
-        """The record alone."""
-        return CompletionRecord(self.origin, self.number, self.answer)
 
 
 class Intent(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
@@ -187,7 +155,7 @@ class ForgetOutcomes(msgspec.Struct, frozen=True, gc=False, array_like=True, tag
 
 
 class Fenced(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=11):
-    """Requests of coordinators before this ``leader_term`` are refused from now on."""
+    """An entry in the log of a cluster below version 9. It has no effect any more."""
 
     leader_term: int
 
@@ -360,13 +328,6 @@ class LongWrites(NamedTuple):
             header = _ARRAY32.pack(_ARRAY32_TAG, count)
             yield decode_slice(header + payload[start : start + byte_count])
             start += byte_count
-
-
-class Completing(NamedTuple):
-    """``Completed`` as its proposer holds it."""
-
-    completion: CompletionRecord
-    wrapped: RowWrites | LongWrites | FinishPrepared | ClearStorage
 
 
 def encode_slice(writes: Sequence[Write]) -> bytes:

@@ -118,7 +118,6 @@ class TransactionManager:
         "disposal",
         "epoch",
         "exported",
-        "finishing",
         "group",
         "has_row",
         "ids",
@@ -217,8 +216,6 @@ class TransactionManager:
         self.timestamps.waits_for_window = outcome_of is not None
         self.spared: dict[Transaction, Waiter[None]] = {}
         """The readers that may go on in the next epoch, each with a waiter for that decision."""
-        self.finishing: set[int] = set()
-        """The decided transactions whose rows are not applied yet. No statement begins then."""
         self._finished: list[int] = []
         """Finished prepared transactions whose decisions the metadata group still has."""
         self.outcome_of = outcome_of or _always_applied
@@ -335,7 +332,6 @@ class TransactionManager:
         """Stop what this node was doing as the leader: another one has taken over, or may have."""
         if self.leader_term:
             self.leader_term = 0
-            self.finishing.clear()
             self.timestamps.gaps.forget()
         self.coordination.end_leader_term()
 

@@ -193,8 +193,6 @@ class Participants:
         """Called during a long commit until its decision. It raises to cancel the commit."""
         self.reads: dict[int, ReadSet] = {}
         self._local = local
-        self.terms: dict[int, int] = {}
-        """Under central coordination, the groups in which it has local locks, and their terms."""
         self.lock_count = 0
         """Numbers its requests for locks (rule 75)."""
         self.left_since = 0
@@ -567,9 +565,6 @@ class Participants:
             while self.unlocking_count and pieces < self._unlocked_pieces:
                 self._unlocked, pieces = Waiter(), self._unlocked_pieces
                 await self.coordinator.pause(UNLOCK_SECONDS, self._unlocked)
-
-    def declare_locks(self, epoch: int) -> None:
-        """Make sure that the leaders know all its locks. Here they have granted them all."""
 
     # The end
 

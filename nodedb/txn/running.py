@@ -51,7 +51,6 @@ class RunningTransactions(Protocol):
     clock: Clock
     disposal: Disposal
     epoch: int
-    finishing: set[int]
     group: DataGroup
     key_directories: MutableMapping[object, Any]
     """By index codec, the last used at the end (``nodedb.txn.rows.writes.key_directory``)."""

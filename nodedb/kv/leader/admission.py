@@ -18,8 +18,8 @@ if TYPE_CHECKING:
         LeaderState,
     )
 
-TAKING: Final = (r.Lock, r.Commit, r.Stage, r.Prepare, r.Decide, r.FenceVshards)
-"""The requests that lock or write."""
+TAKING: Final = (r.Commit, r.Stage, r.Prepare, r.Decide)
+"""The requests that write. Those that lock name their epoch, and ``lock_grants`` checks it."""
 
 
 class SenderAdmission:
@@ -35,27 +35,10 @@ class SenderAdmission:
         self._commits = commits
         self._carry_out = carry_out
 
-    def admits_epoch(self, epoch: int) -> bool:
-        """Tell whether an epoch may lock and write by local calls."""
-        return not self._state.has_ended(epoch)
-
     async def answer(self, request: r.Request, epoch: int) -> r.Answer:
         """Carry out a request of an epoch, unless that is fenced."""
-        if not isinstance(request, r.Commit):
-            return await self._answer_epoch(request, epoch)
-        if request.epoch:
-            # Use the transaction's epoch: its process may have begun a new one since.
-            return await self._answer_epoch(request, request.epoch)
-        epochs = self._commits.sender_epochs.setdefault(request.transaction_id, [])
-        epochs.append(epoch)
-        try:
-            return await self._answer_epoch(request, epoch)
-        finally:
-            epochs.remove(epoch)
-            if not epochs:
-                del self._commits.sender_epochs[request.transaction_id]
-
-    def _answer_epoch(self, request: r.Request, epoch: int) -> Awaitable[r.Answer]:
+        if isinstance(request, r.Commit):
+            epoch = request.epoch  # Its process may have begun a new one since.
         if isinstance(request, TAKING) and self._state.has_ended(epoch):
-            return self._commits.answer_fenced(request)
-        return self._carry_out(request)
+            return await self._commits.answer_fenced(request)
+        return await self._carry_out(request)

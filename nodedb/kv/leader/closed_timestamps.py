@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from nodedb.kv.log_commands import (
-    Completing,
     FinishPrepared,
     LongWrites,
     OneGroupCommit,
@@ -37,8 +36,7 @@ def commit_bounds(group: DataGroup, in_flight: Iterable[Any]) -> Iterator[int]:
         yield group.staged.timestamp - 1
     for intent in group.records.intents.values():
         yield intent.bound
-    for value in in_flight:
-        command = value.wrapped if isinstance(value, Completing) else value
+    for command in in_flight:
         if isinstance(command, _NUMBERED) and command.commit_timestamp:
             yield command.commit_timestamp - 1
 

@@ -103,7 +103,7 @@ class CommitBatcher:
             return None
 
     def _commit_at_once(self, request: r.Commit, _epoch: int, reply: r.OnAnswer) -> bool:
-        if not request.epoch or self._state.has_ended(request.epoch):
+        if self._state.has_ended(request.epoch):
             return False
         if not (request.lock_lease or self._validator.would_know(request)):
             return False

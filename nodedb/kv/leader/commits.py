@@ -27,7 +27,6 @@ from nodedb.kv.locks.table import ROW_SHARE_LOCK
 from nodedb.kv.log_commands import (
     ClearStorage,
     ForgetOutcomes,
-    OneGroupCommit,
     Outcome,
     RowsChunk,
     encode_slice,
@@ -36,18 +35,12 @@ from nodedb.kv.requests import request as r
 from nodedb.runtime.waiter import Waiter
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from nodedb.kv.leader.commit_batcher import CommitBatcher
-    from nodedb.kv.leader.pending import Pending
     from nodedb.kv.leader.validation import Validator
 
 ENTRY_SECONDS: Final = 1.0
 """How long a prepare waits for another writer of the same index entry. That writer has released
 the row already, so it is decided and its outcome only has to arrive here."""
-CHECKED_KEYS: Final = 1000
-BEHIND_SECONDS: Final = 0.01
-"""The pause before asking the oracle again when its timestamps are too low."""
 
 
 class Commits:
@@ -61,14 +54,11 @@ class Commits:
         self._replica = state.replica
         self._now = state.now
         self._newest = state.newest
-        self._allocate = state.allocate
         self._validator = validator
         self._batcher = batcher
         self._pacing = ChunkPacing(state)
         self.told_at: dict[int, float] = {}
         """When each decision was last known to be on its way to the other participants."""
-        self.sender_epochs: dict[int, list[int]] = {}
-        """By transaction, the senders' epochs of running commit requests that name no epoch."""
         self.handlers: Handlers = {
             r.Commit: self._commit,
             r.Prepare: self._prepare,
@@ -145,60 +135,16 @@ class Commits:
                     return r.Ended(r.FORGOTTEN)
                 raise Refusal(r.CONFLICT)
             await self._state.wait_for(other, deadline)
-        term = self._state.serve()
+        self._state.serve()
         if not self._validator.would_know(request):
             return r.Ended(r.FORGOTTEN)  # An earlier leader may have committed it.
         if request.modifications:
             request = completed(request, self._group)
         pending = self._validator.validate(request)
-        if request.epoch:
-            numbered: Waiter[Any] = Waiter()
-            self._batcher.number(request, pending, numbered.set_result)
-            answer: r.Answer = await numbered
-            return answer
-        try:
-            timestamp = await self._commit_timestamp(pending, deadline)
-        except r.Unanswered as error:
-            if self._state.term == term:
-                self._pending.remove(transaction_id)
-            raise Refusal(r.NOT_SERVED, detail="no timestamps are to be had") from error
-        self._newest.observe(timestamp)
-        self._check_term(term)
-        pending.bound = timestamp - 1
-        self._check_timestamp(timestamp, pending.keys)
-        command = OneGroupCommit(transaction_id, timestamp, request.writes)
-        if not await self._state.propose(command, term, transaction_id):
-            return r.Ended(r.UNKNOWN)
-        outcome = self._records.outcome(transaction_id)
-        assert outcome in (0, timestamp)  # 0: an abort record came first (rule 18).
-        self._state.end(transaction_id, term)
-        return r.Ended(outcome)
-
-    async def _commit_timestamp(self, pending: Pending, deadline: float) -> int:
-        """Get a timestamp above the pending writes' bound, now that they are registered (rule 72).
-
-        The oracle's timestamps can be too low for a moment, if this process has seen timestamps of
-        an earlier oracle that failed before its window was durable. No timestamp is returned after
-        the sender's epoch has ended, because others rely on that end. Raises Unanswered.
-        """
-        while (timestamp := await self._allocate()) <= pending.bound:
-            if self._now() > deadline:
-                raise r.Unanswered("the oracle is behind")
-            await self._state.pause(BEHIND_SECONDS)
-        if any(map(self._state.has_ended, self.sender_epochs.get(pending.transaction_id, ()))):
-            raise r.Unanswered("its epoch has ended")
-        return timestamp
-
-    def _check_term(self, term: int) -> None:
-        """Refuse to propose what was validated in another term (rule 3)."""
-        if self._replica.core.term != term or self._state.term != term:
-            raise Refusal(r.LOCK_LEASE_OVER)
-
-    def _check_timestamp(self, timestamp: int, keys: Sequence[bytes]) -> None:
-        """Assert invariant 1 for the first keys: a version is newer than the one it replaces."""
-        newest = self._group.newest_or_lost
-        tried = keys[:CHECKED_KEYS]
-        assert all(newest(key)[0] < timestamp for key in tried), "a timestamp of the past"
+        numbered: Waiter[Any] = Waiter()
+        self._batcher.number(request, pending, numbered.set_result)
+        answer: r.Answer = await numbered
+        return answer
 
     # Several groups
 

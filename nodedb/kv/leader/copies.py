@@ -74,7 +74,6 @@ class Copies:
         self.handlers: Handlers = {
             m.VshardSizes: self._sizes,
             r.NoteWrites: self._note_writes,
-            r.Extract: self._extract,
             m.ReadCopy: self._read_copy,
             m.ReadNotes: self._read_notes,
             m.BeginCopy: self._begin_copy,
@@ -115,10 +114,6 @@ class Copies:
             raise Refusal(r.LOCK_LEASE_OVER)
         self._copied_at = self._now()
         return notes
-
-    async def _extract(self, request: r.Extract) -> r.Extracted:
-        self._copied_at = self._now()
-        return await self._reads.extract(request)
 
     async def _read_copy(self, request: m.ReadCopy) -> r.Extracted:
         await self._state.enter()

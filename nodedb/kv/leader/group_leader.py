@@ -39,9 +39,7 @@ if TYPE_CHECKING:
 class GroupLeader:
     """Exists for each replica of a data group. It refuses requests unless the replica leads."""
 
-    # Older clusters extend these, and a simulation has parts that make a deliberate mistake.
-    admission_type = SenderAdmission
-    moves_type = VshardMoves
+    # A simulation replaces these with parts that make a deliberate mistake.
     state_type = LeaderState
     reads_type = Reads
     range_reads_type = RangeReads
@@ -62,11 +60,11 @@ class GroupLeader:
         self._chunk_applier = ChunkApplier(state)
         state.on_overdue, state.on_committed = recovery.repair, self._chunk_applier.start
         self._copies = Copies(state, self.reads)
-        self._moves = self.moves_type(state, commits, self._copies)
+        self._moves = VshardMoves(state, commits, self._copies)
         self.lock_grants = LockGrants(state, self._moves, recovery)
         self.hand_over = LockHandOver(state, self.lock_grants)
-        self.admission = self.admission_type(state, commits, self.answer)
-        self.local = LocalCalls(state, validator, self.admission)
+        self.admission = SenderAdmission(state, commits, self.answer)
+        self.local = LocalCalls(state, validator)
         self._handlers = {
             **self.reads.handlers,
             **self.range_reads_type(state, self.reads).handlers,

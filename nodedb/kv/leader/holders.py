@@ -23,7 +23,6 @@ from nodedb.kv.locks.modes import strongest
 from nodedb.kv.locks.table import ROW_MODES, LockRequest, LockTable
 from nodedb.runtime.waiter import Waiter
 from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
-from sql.errors import LockNotAvailable
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
@@ -45,14 +44,6 @@ class LockLeaseOver(Exception):
     """The locks were lost while the transaction waited for one more."""
 
 
-class Blocked(Exception):
-    """The lock was not granted in time; ``blockers`` are the transactions that block it."""
-
-    def __init__(self, blockers: tuple[int, ...]) -> None:
-        super().__init__(blockers)
-        self.blockers = blockers
-
-
 class Holder(msgspec.Struct, eq=False):
     """One transaction's locks. Implements ``nodedb.kv.locks.table.LockOwner``."""
 
@@ -65,17 +56,13 @@ class Holder(msgspec.Struct, eq=False):
     waiting: LockRequest | None = None
     numbers: dict[tuple[bytes, int], int] = {}
     """The number of the last request for each key in each mode, until its locks spill."""
-    is_declared: bool = False
-    """It has registered local locks. Those have no numbers, so none is unlocked early."""
     chunk_count: int = 0
     """How many chunks of its writes were staged."""
     staged_vshards: frozenset[int] = frozenset()
     is_busy: bool = False
     """One of its requests is waiting."""
-    is_gateway: bool = False
-    """It is a gateway transaction."""
     epoch: int = 0
-    """Its epoch, under distributed coordination. The fields below are used only then."""
+    """Its epoch; 0 until it locks a row, so also for a move or a commit that only stages."""
     number: int = 0
     """The number of its newest request. One with a lower number has arrived too late."""
     vshards: set[int] = set()
@@ -186,31 +173,9 @@ class Holders:
         self.locks.forget(holder)
         _end_poll(holder)
 
-    async def wait(self, holder: Holder, key: bytes, mode: int, seconds: float) -> None:
-        """Queue for a key's lock.
-
-        Raises DeadlockDetected (40P01), Blocked after ``seconds``, LockLeaseOver.
-        """
-        locks = self.locks
-        try:
-            waiter = locks.enqueue(holder, key, mode)
-            timer = self._timers.later(max(seconds, 0.0), partial(_expire, waiter))
-            try:
-                await waiter
-            finally:
-                timer.cancel()
-        except LockNotAvailable as error:
-            others = locks.blocking_owners(holder)
-            locks.forget(holder)
-            raise Blocked(tuple(other.started for other in others)) from error
-        if self._all.get(holder.started) is not holder:
-            raise LockLeaseOver
-
     def unlock(self, request: Unlock) -> None:
         """Release or weaken some locks, except those that a later request took (rule 75)."""
         holder = self._all[request.transaction_id]
-        if holder.is_declared:
-            return
         holder.number = max(holder.number, request.last_number + 1)
         if 0 <= holder.wait_number <= request.last_number:
             self.leave_line(holder)
@@ -249,14 +214,6 @@ class Holders:
             self.locks.release_all(holder)
             if request is not None:
                 request.waiter.set_error(LockLeaseOver())
-
-    def everybody(self) -> list[int]:
-        """Return all transactions that have locks."""
-        return list(self._all)
-
-    def gateway_transactions(self, until: int) -> list[int]:
-        """Return the gateway transactions among them that began at or below a timestamp."""
-        return [name for name, holder in self._all.items() if holder.is_gateway and name <= until]
 
     def excuse_stall(self) -> None:
         """After a stall of this process, give the transactions time to be heard again."""
@@ -300,7 +257,3 @@ def _end_poll(holder: Holder) -> None:
     poll, holder.poll = holder.poll, None
     if poll is not None:
         poll.set_result(None)
-
-
-def _expire(waiter: Waiter[None]) -> None:
-    waiter.set_error(LockNotAvailable("canceling statement due to lock timeout"))

@@ -2,12 +2,6 @@
 
 Such a call never waits. Where a request would wait for the lease, a lock or an outcome, the call
 does nothing and says so, and the caller falls back to sending the request.
-
-Under distributed coordination a row is locked in the group's table
-(``nodedb.kv.leader.lock_grants``). Under central coordination a row that is locked by a local call
-is only in the lock table of the process. That is enough: the leader looks there before it grants
-the row to a gateway transaction, and a later coordinator fences the group first. Such a *local
-lock* lasts as long as both the group's term and the coordinator's term (PROTOCOL rule 27).
 """
 
 from __future__ import annotations
@@ -22,9 +16,8 @@ from nodedb.kv.leader.state import (
 from nodedb.kv.locks.table import ROW_SHARE_LOCK
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Sequence
+    from collections.abc import Sequence
 
-    from nodedb.kv.leader.admission import SenderAdmission
     from nodedb.kv.leader.validation import Validator
     from nodedb.kv.recent_writes import ReadSet
 
@@ -32,23 +25,17 @@ if TYPE_CHECKING:
 class LocalCalls:
     """The calls that the transactions of this process make to one group."""
 
-    def __init__(
-        self, state: LeaderState, validator: Validator, admission: SenderAdmission
-    ) -> None:
+    def __init__(self, state: LeaderState, validator: Validator) -> None:
         self._state = state
         self._pending = state.pending
         self._core = state.core
         self._now = state.now
         self._validator = validator
-        self._admission = admission
 
     def term_for(self, epoch: int) -> int:
         """Return the group's term if this replica serves that epoch right now, else 0."""
-        return (
-            self._state.term
-            if self._admission.admits_epoch(epoch) and self._state.is_serving()
-            else 0
-        )
+        state = self._state
+        return state.term if not state.has_ended(epoch) and state.is_serving() else 0
 
     @property
     def votes_alone(self) -> bool:
@@ -60,29 +47,6 @@ class LocalCalls:
         """Return the lower bounds of the commits that were validated in this term (rule 44)."""
         return [each.bound for each in self._pending] if self._core.term == self._state.term else []
 
-    def is_free(self, key: bytes, mode: int) -> bool:
-        """Tell whether a key has no conflicting lock here and no pending write (rule 31)."""
-        return (
-            self._state.holders.locks.is_free(key, mode) and self._pending.writer_of((key,)) is None
-        )
-
-    def adopt(
-        self, transaction_id: int, term: int, epoch: int, locks: Iterable[tuple[bytes, int]]
-    ) -> int:
-        """Register the local locks that a transaction took in a term, for its later requests.
-
-        Returns their lock lease, or 0 if they were lost.
-        """
-        if not (
-            self._core.term == self._state.term == term and self._admission.admits_epoch(epoch)
-        ):
-            return 0
-        holders = self._state.holders
-        holder = holders.get(transaction_id) or holders.add(transaction_id)
-        holder.seen_at = self._now()
-        holder.is_declared = True
-        return holder.lock_lease if all(holders.take(holder, *lock) for lock in locks) else 0
-
     def admits(
         self,
         transaction_id: int,
@@ -93,7 +57,7 @@ class LocalCalls:
     ) -> bool:
         """Validate a commit that gets its timestamp and is proposed in this same step.
 
-        ``held`` is the lock lease of the locks that it took by request, or 0 if there are none.
+        ``held`` is the lock lease of its locks in this group, or 0 if there are none.
         """
         holders, pending = self._state.holders, self._pending
         if self._state.is_handing_over or (

@@ -140,12 +140,7 @@ class VshardMoves:
         earlier = self._fences.standing.get(pending.transaction_id)
         if earlier is not None:
             return not set(earlier.vshards).isdisjoint(fence.vshards)
-        if not fence.is_leaving:
-            return False
-        intent = self._records.intents.get(pending.transaction_id)
-        if intent is None or pending.spans is not None or isinstance(fence, CutoverFence):
-            return True
-        return not written_vshards(intent.writes).isdisjoint(fence.vshards)
+        return fence.is_leaving
 
     # For writers
 

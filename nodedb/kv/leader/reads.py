@@ -8,7 +8,7 @@ the same timestamp could see a row that the first one missed.
 from __future__ import annotations
 
 from functools import cached_property, partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.keys import SEQUENCE_STORAGE_ID, storage_prefix
 from nodedb.kv.leader.pushdown import PushdownCache
@@ -22,7 +22,6 @@ from nodedb.kv.leader.state import (
 )
 from nodedb.kv.log_commands import (
     RowWrites,
-    Write,
 )
 from nodedb.kv.reads.copy_reads import read_changes, read_versions
 from nodedb.kv.reads.row_xmins import answer_read
@@ -51,7 +50,7 @@ PUSHDOWN_BATCHES_MAX: Final = 64
 RESERVING_SECONDS: Final = 0.002
 _SEQUENCES: Final = storage_prefix(SEQUENCE_STORAGE_ID)
 _READING: Final = (
-    r.Get, r.Read, r.Look, r.Scan, r.ReadVersions, r.ReadChanges,
+    r.Get, r.Read, r.Scan, r.ReadVersions, r.ReadChanges,
     ScanRanges, AggregateRanges, r.ReadMany,
 )  # fmt: skip
 
@@ -73,7 +72,6 @@ class Reads:
             r.Get: self._get,
             r.Read: self._read,
             r.ReadXmins: self._read,
-            r.Look: self._look,
             r.Scan: self._scan,
             r.ReadVersions: self._versions,
             r.ReadChanges: self._changes,
@@ -144,14 +142,6 @@ class Reads:
             await self._state.wait_for(writer, deadline)
         return answer_read(self._group, request)
 
-    async def _look(self, request: r.Look) -> r.Locked:
-        await self._state.enter()
-        deadline = self._now() + WAIT_SECONDS_MAX
-        while (writer := self._pending.writer_of(request.keys)) is not None:
-            await self._state.wait_for(writer, deadline)
-        newest = self._group.newest_version
-        return r.Locked(0, [newest(key) for key in request.keys])
-
     async def _chunks(self, request: ReadChunks) -> r.Payloads:
         await self._group.journal.await_pages(request)
         await self._state.enter()
@@ -180,8 +170,7 @@ class Reads:
         def take(items: list[Item]) -> bool:
             return filtering.add(items) >= request.limit and not request.first
 
-        scan = partial(self._group.scan, reverse=request.reverse)
-        bound = await self._pass_over(request, take, scan, reverse=request.reverse)
+        bound = await self._pass_over(request, take)
         return r.Items(filtering.found, bound)
 
     async def _versions(self, request: r.ReadVersions) -> r.Items:
@@ -197,28 +186,11 @@ class Reads:
         await self._settle(_SEQUENCES, TABLE_KEYS[1], request.timestamp)
         return self._group.journal.read(request, self._group.last_timestamp)
 
-    async def extract(self, request: r.Extract) -> r.Extracted:
-        """Return a batch of the rows that some vshards had at a timestamp."""
-        await self._settle_range(request)
-        scan = partial(
-            self._group.scan_vshards, frozenset(v.to_bytes(2, "big") for v in request.vshards)
-        )
-        found: list[Write] = []
-
-        def take(rows: list[Write]) -> bool:
-            found.extend(rows)
-            return len(found) >= PUSHDOWN_ROWS
-
-        bound = await self._pass_over(request, take, scan)
-        return r.Extracted(found, bound)
-
     async def settle_tables(self, timestamp: int) -> None:
         """Wait until every commit to a table at or below a timestamp is applied."""
         await self._settle(*TABLE_KEYS, timestamp)
 
-    async def _settle_range(
-        self, request: r.Scan | r.ReadVersions | r.ReadChanges | r.Extract
-    ) -> None:
+    async def _settle_range(self, request: r.Scan | r.ReadVersions | r.ReadChanges) -> None:
         await self._settle(request.start, request.end, request.timestamp)
 
     async def _settle(self, start: bytes, end: bytes, timestamp: int) -> None:
@@ -241,21 +213,14 @@ class Reads:
             for value in self._replicator.in_flight(self._group.group_id)
         )
 
-    async def _pass_over(
-        self,
-        request: r.Scan | r.Extract,
-        take: Callable[[list[Any]], bool],
-        scan: Callable[[bytes, bytes, int, int], tuple[list[Any], bytes | None]],
-        *,
-        reverse: bool = False,
-    ) -> bytes | None:
+    async def _pass_over(self, request: r.Scan, take: Callable[[list[Item]], bool]) -> bytes | None:
         """Pass a range's rows to ``take`` until it has enough or the request has used its batches.
 
         Other work runs between batches. Returns the key to continue from, or None at the end.
         """
         start, end, term = request.start, request.end, self._state.term
         bound: bytes | None = None
-        cold = self._group.cold
+        cold, reverse = self._group.cold, request.reverse
         for _ in range(PUSHDOWN_BATCHES_MAX):
             if cold.pages.may_miss and (
                 fetch := cold.fetch_ranges(
@@ -269,7 +234,9 @@ class Reads:
                 await fetch.wait()
                 if self._state.serve() != term:
                     raise Refusal(r.NOT_SERVED)
-            items, bound = scan(start, end, request.timestamp, PUSHDOWN_ROWS)
+            items, bound = self._group.scan(
+                start, end, request.timestamp, PUSHDOWN_ROWS, reverse=reverse
+            )
             if take(items) or bound is None:
                 break
             start, end = (start, bound) if reverse else (bound, end)

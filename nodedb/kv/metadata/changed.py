@@ -5,9 +5,8 @@ been missing, the rows stored elsewhere, or an index empty. Only existing relati
 only changes that affect reading. Statistics, privileges, comments, defaults and constraints do not
 count.
 
-Under single-group coordination, a transaction's rows get a later timestamp than its definitions
-(``nodedb.server.older_clusters.single_group.catalog_commit``). Its relations *await* the entry that
-reports that timestamp, and count as changed from then.
+Below cluster version 16, a transaction's rows could get a later timestamp than its definitions.
+Its relations then *await* the entry that reports that timestamp, and count as changed from then.
 
 A change of distribution counts too, but the past stays readable in the table's former storage. Two
 further kinds of entry say so: since when each new storage has had the rows, and since when the

@@ -33,7 +33,7 @@ def fetch_for(
             return cold.fetch_keys((request.key,), request.timestamp, interrupts)
         case r.Read():
             return cold.fetch_keys(request.keys, request.timestamp, interrupts)
-        case TakeLocks() | r.Look() | InspectKeys():
+        case TakeLocks() | InspectKeys():
             return cold.rows.fetch_keys(request.keys, interrupts)
         case r.Commit() | r.Prepare() if request.preconditions:
             return cold.rows.fetch_keys([key for key, _ in request.preconditions], interrupts)

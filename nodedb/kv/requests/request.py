@@ -9,7 +9,8 @@ locks taken again by a late request (rules 3, 27, 33). ``transaction_id`` is a u
 the transaction's past. ``issued`` is the newest timestamp that the coordinator knew when the commit
 began, and a fresh one.
 
-Between nodes, each is sent as the MessagePack of its tagged struct.
+Between nodes, each is sent as the MessagePack of its tagged struct. The tags 3, 13, 15, 17, 18
+and 21 of requests, and 10 of answers, are retired.
 """
 
 from __future__ import annotations
@@ -25,7 +26,6 @@ from nodedb.kv.recent_writes import Range
 from nodedb.kv.requests.journal_requests import JournalPage, JournalRequest
 from nodedb.kv.requests.move_requests import MoveAnswer, MoveRequest
 from nodedb.kv.requests.range_requests import AggregateRanges, RangeItems, ScanRanges
-from nodedb.kv.requests.request_locks import Lock as Lock  # noqa: PLC0414
 from nodedb.kv.requests.request_locks import Locked as Locked  # noqa: PLC0414
 from nodedb.kv.requests.request_locks import LockingAnswer, LockingRequest
 from nodedb.kv.requests.request_locks import Release as Release  # noqa: PLC0414
@@ -65,12 +65,6 @@ class Get(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=22):
     key: bytes
     vshard: int
     timestamp: int = -1
-
-
-class Look(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=15):
-    """The newest versions of keys, without locking them; the answer is ``Locked``."""
-
-    keys: tuple[bytes, ...]
 
 
 class Scan(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=2):
@@ -129,15 +123,6 @@ class ReadChanges(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=41
     place: ChangesPlace | None
 
 
-class Extract(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=17):
-    """The rows of vshards in [start, end) as of a timestamp; the answer is ``Extracted``."""
-
-    vshards: tuple[int, ...]
-    start: bytes
-    end: bytes
-    timestamp: int
-
-
 class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     """Validate and commit a transaction in its only group, or its last; answer ``Ended``.
 
@@ -152,10 +137,11 @@ class Commit(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=6):
     writes: list[Write]
     reads: tuple[bytes, ...] = ()
     ranges: tuple[Range, ...] = ()
-    timestamp: int = 0
-    is_gateway: bool = False
+    unused_number: int = 0
+    unused_flag: bool = False
+    """These two keep the later fields at the places where 0.6.0 expects them."""
     epoch: int = 0
-    """The epoch in which the transaction began, under distributed coordination."""
+    """The epoch in which the transaction began."""
     renewed: int = 0
     """The newest timestamp known when this left; 0: the sender does not know ``BEFORE_TERM``."""
     groups: tuple[int, ...] = ()
@@ -256,25 +242,6 @@ class Clear(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=12):
     prefixes: tuple[bytes, ...]
 
 
-class Fence(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=13):
-    """The coordinator of this term is the only one from now on.
-
-    After the answer, no request of an earlier coordinator takes effect, but transactions that it
-    had prepared may still be decided.
-    """
-
-    leader_term: int
-
-
-class Bar(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=18):
-    """No gateway transaction that began at or below this timestamp locks or commits any more.
-
-    After the answer, everything that they have committed can be read.
-    """
-
-    timestamp: int
-
-
 class NoteWrites(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=20):
     """Note which keys of these vshards are written from now on; without any, end the copy.
 
@@ -284,20 +251,6 @@ class NoteWrites(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=20)
 
     copy_id: int
     vshards: tuple[int, ...] = ()
-
-
-class FenceVshards(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=21):
-    """Let only this transaction write vshards, which it moves; the answer is ``CaughtUp``.
-
-    ``copy_id`` is that of ``NoteWrites`` in the group which they leave, 0 where they arrive.
-    ``term`` comes from the answer to ``NoteWrites``: a later leader that received that request late
-    has not noted every write.
-    """
-
-    transaction_id: int
-    vshards: tuple[int, ...]
-    copy_id: int = 0
-    term: int = 0
 
 
 class TakeTimestamps(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=23):
@@ -320,14 +273,12 @@ Request = Union[
     Read,
     ReadXmins,
     Get,
-    Look,
     Scan,
     ScanRanges,
     AggregateRanges,
     ReadMany,
     ReadVersions,
     ReadChanges,
-    Extract,
     LockingRequest,
     Commit,
     Stage,
@@ -338,10 +289,7 @@ Request = Union[
     Status,
     Forget,
     Clear,
-    Fence,
-    Bar,
     NoteWrites,
-    FenceVshards,
     MoveRequest,
     JournalRequest,
 ]
@@ -380,13 +328,6 @@ class Extracted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=9):
 
     rows: list[Write]
     bound: bytes | None
-
-
-class CaughtUp(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=10):
-    """What the keys hold that were written since the copy began, final under the lock lease."""
-
-    lock_lease: int
-    rows: list[Write]
 
 
 class Prepared(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
@@ -428,8 +369,7 @@ class Refused(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=7):
     leader_id: int = 0
     detail: str = ""
     blockers: tuple[int, ...] = ()
-    """For a lock that is not available yet, the transactions that block it. With ``NOT_SERVED``, a
-    long transaction that is committing and worth waiting for."""
+    """With ``NOT_SERVED``, a long transaction that is committing and worth waiting for."""
 
 
 PartAnswer = Union[Payloads, RangeItems, Groups, Refused]
@@ -466,8 +406,6 @@ CONFLICT: Final = "conflict"
 """Something it has read was changed, or is about to be."""
 TOO_OLD: Final = "too old"
 """The versions at its timestamp may have been collected."""
-LOCK_TIMEOUT: Final = "lock timeout"
-DEADLOCK: Final = "deadlock"
 ABORTED: Final = "aborted"
 """The transaction was aborted meanwhile."""
 DISK_FULL: Final = "disk full"
@@ -495,7 +433,6 @@ Answer = Union[
     ChangedKeys,
     Extracted,
     LockingAnswer,
-    CaughtUp,
     Prepared,
     Ended,
     Done,

@@ -10,22 +10,6 @@ import msgspec
 from nodedb.kv.left_keys import LeftKey as LeftKey  # noqa: PLC0414
 
 
-class Lock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3):
-    """Lock keys, in order, each in a mode of ``nodedb.kv.locks.table``; the answer is ``Locked``.
-
-    Waits up to ``wait_ms`` for all of them. If one is unavailable, the earlier ones stay locked.
-    """
-
-    transaction_id: int
-    lock_lease: int
-    keys: tuple[tuple[bytes, int], ...]
-    wait_ms: int
-    is_gateway: bool = False
-    """It is a gateway transaction of an older cluster, which the coordinator does not run."""
-    number: int = 0
-    """Counts the transaction's requests for locks (rule 75)."""
-
-
 class Release(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
     """A transaction that has not prepared here is over: its locks are free.
 
@@ -141,7 +125,5 @@ class Inspected(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=32):
     known_since: int
 
 
-LockingRequest = Union[
-    Lock, Release, Unlock, Touch, TakeLocks, TakeLostLock, InspectKeys, NoteLeftKeys
-]
+LockingRequest = Union[Release, Unlock, Touch, TakeLocks, TakeLostLock, InspectKeys, NoteLeftKeys]
 LockingAnswer = Union[Locked, Granted, Inspected]

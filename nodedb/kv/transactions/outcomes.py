@@ -112,12 +112,8 @@ class TransactionRecords:
         """The records that are in the engine. Most begin and end between two engine commits."""
         self.vshard_fences = VshardFences(meta)
         self.floor = 0
-        self.fence = 0
-        """Requests of coordinators from before this term are refused."""
         self.is_used = False
         """Whether transactions may span groups, so timestamps need not increase along the log."""
-        self.used_since = 0
-        """What committed up to this timestamp did so by the rules of a single group."""
         self._recent: dict[int, int] = {}
         self._remembered: deque[int] = deque()
         """The order of ``_recent``. Finding a dictionary's first key is slow after many deletes."""
@@ -148,11 +144,7 @@ class TransactionRecords:
         self._saved_intents, self._saved_decisions = self.intents.copy(), self.decisions.copy()
         saved = self._meta.get(_FLOOR)
         self.floor = 0 if saved is None else int.from_bytes(saved, "big")
-        saved = self._meta.get(_FENCE)
-        self.fence = 0 if saved is None else int.from_bytes(saved, "big")
-        saved = self._meta.get(USED_KEY)
-        self.is_used = saved is not None
-        self.used_since = int.from_bytes(saved or b"", "big")
+        self.is_used = self._meta.get(USED_KEY) is not None
         self.vshard_fences.load()
         self._recent = {}
         self._remembered = deque()
@@ -224,7 +216,7 @@ class TransactionRecords:
         before that has the whole entry applied again.
         """
         if not self.is_used:
-            self.is_used, self.used_since = True, last_timestamp
+            self.is_used = True
             self._meta.put(USED_KEY, last_timestamp.to_bytes(8, "big"))
         match value:
             case CommitSteps():
@@ -239,9 +231,9 @@ class TransactionRecords:
                 self._forget(value)
             case VshardFence():
                 self._fence_vshards(value)
-            case Fenced():
-                self.fence = max(self.fence, value.leader_term)
-                self._meta.put(_FENCE, self.fence.to_bytes(8, "big"))
+            case Fenced():  # Nothing reads it, but replicas that have applied it must stay equal.
+                fence = max(self._meta.get(_FENCE) or b"", value.leader_term.to_bytes(8, "big"))
+                self._meta.put(_FENCE, fence)
         return None
 
     def _fence_vshards(self, fence: VshardFence) -> None:

@@ -224,7 +224,6 @@ class ClusterMember:
         self.leadership_transfers = LeadershipTransfers(
             replicator,
             metadata,
-            transactions,
             self._is_live,
             self.placing.hand_over,
             self.directory.fitness,

@@ -150,16 +150,6 @@ def _stale_reads(reads: StaleReads) -> Iterator[Metric]:
         "With replicas of several groups: how far an eventual read is behind the last change here",
         value=0.0 if reads.source is None else reads.source.lag_seconds(),
     )
-    yield CounterMetricFamily(
-        "nodedb_newest_reads",
-        "Reads of the newest rows answered by this node while another node leads",
-        value=reads.newest_count,
-    )
-    yield CounterMetricFamily(
-        "nodedb_guest_writes",
-        "Statements that wrote rows here while another node coordinates transactions",
-        value=reads.gateway_write_count,
-    )
     forwarded = CounterMetricFamily(
         "nodedb_follower_reads_forwarded",
         "Reads that might have been stale, and went to the leader",

@@ -6,9 +6,8 @@ the coordinator takes a commit timestamp that is above every prepare, and the pr
 decision. The client is answered then. The other participants are told afterwards, and the primary
 forgets the decision when all have confirmed it.
 
-Central coordination commits this way whenever there are several participants. Distributed
-coordination does so only for long transactions (see
-``nodedb.txn.atomic_commit.last_agent_commit``). A long transaction first stages its writes in
+Only long transactions commit this way (see ``nodedb.txn.atomic_commit.last_agent_commit``).
+A long transaction first stages its writes in
 chunks, and is prepared even in a single group (rule 78). It can be cancelled until the decision,
 after which the leaders apply its chunks (rule 116). DDL and vshard moves use only the first phase,
 because the metadata group logs their decision.
@@ -184,7 +183,7 @@ class TwoPhaseCommit:
         participants = self._participants
         coordinator = self._coordinator
         spans = await self._stage_all() if participants.is_long else {}
-        if participants.epoch and not participants.lock_leases.keys() >= set(groups):
+        if not participants.lock_leases.keys() >= set(groups):
             await coordinator.refresh()  # A leader that has begun since then asks for a renewal.
         issued = coordinator.newest.value
         requests = [
@@ -195,9 +194,7 @@ class TwoPhaseCommit:
                 participants.snapshot,
                 primary,
                 *participants.share_of(group_id),
-                renewed=issued
-                if participants.epoch and group_id not in participants.lock_leases
-                else 0,
+                renewed=0 if group_id in participants.lock_leases else issued,
             )
             for group_id in groups
         ]
@@ -209,7 +206,7 @@ class TwoPhaseCommit:
         refusal = next((a for a in answers if not isinstance(a, r.Prepared)), None)
         if refusal is not None:
             self._abort_in(groups)
-            if participants.epoch and isinstance(refusal, CannotConnectNow):
+            if isinstance(refusal, CannotConnectNow):
                 raise refusal
             raise refusal_error(refusal) if isinstance(refusal, r.Refused) else conflict()
         return max(answer.bound for answer in answers if isinstance(answer, r.Prepared))

@@ -236,10 +236,6 @@ class DistributedCoordination(RoutedCoordination):
         del key
         return False
 
-    def holds_up_transfers(self) -> bool:
-        """Return False, because each group's transfer waits for the locks at its own leader."""
-        return False
-
     async def waiting_for(self, holder: int, among: set[int], interrupts: Interrupts) -> set[int]:
         """Look at the waits of all processes."""
         asked = started(self._manager.lock_waits.who_waits_for(holder))

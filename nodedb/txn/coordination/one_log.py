@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from nodedb.kv.leader.closed_timestamps import is_settled
-from nodedb.kv.log_commands import Completing, FinishPrepared, LongWrites, RowWrites
+from nodedb.kv.log_commands import FinishPrepared, LongWrites, RowWrites
 from nodedb.kv.recent_writes import ReadSet
 from nodedb.runtime.errors import DamagedValue
 from nodedb.txn.buffer.large_buffer import PAYLOAD
@@ -75,8 +75,7 @@ class OneLogCoordination(Coordination):
             return
         if group.amid_timestamp:
             recent.note(group.amid_timestamp, (), [EVERY_KEY])
-        for proposed in self._manager.replicator.in_flight(group.group_id):
-            command = proposed.wrapped if isinstance(proposed, Completing) else proposed
+        for command in self._manager.replicator.in_flight(group.group_id):
             if isinstance(command, RowWrites):
                 keys = [key for _, key, _ in command.writes]
                 recent.note(command.commit_timestamp, keys)

@@ -183,10 +183,6 @@ class Coordination(CoordinationFacts):
     async def confirm_locks(self, transaction: Transaction) -> None:
         """Raise 40001 if a row lock that another process keeps for it has been lost."""
 
-    def holds_up_transfers(self) -> bool:
-        """Tell whether handing any group over now would cost this process's transactions locks."""
-        return len(self._manager.locks) > 0
-
     async def waiting_for(self, holder: int, among: set[int], interrupts: Interrupts) -> set[int]:
         """Return those of some sessions that wait for one, directly or behind others."""
         del interrupts
@@ -242,7 +238,7 @@ class Coordination(CoordinationFacts):
         manager = self._manager
         in_flight = manager.replicator.in_flight(METADATA_GROUP)
         is_changing = any(isinstance(value, CatalogCommand) for value in in_flight)
-        return None if is_changing or manager.finishing else 0
+        return None if is_changing else 0
 
     async def quiet_timestamp(self, transaction: Transaction, interrupts: Interrupts) -> int | None:
         """Return a timestamp of now that no half committed DDL spans; None means try again."""

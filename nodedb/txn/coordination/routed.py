@@ -182,7 +182,6 @@ class RoutedCoordination(Coordination):
 
     def end_leader_term(self) -> None:
         """Abandon the move that is under way, and forget what held for the term."""
-        self.router.newest_commit = 0
         self.router.relocation.abandon()
 
 

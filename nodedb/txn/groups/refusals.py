@@ -8,9 +8,7 @@ from nodedb.runtime.errors import LeaderChanged, LostValue, SurelyNotCommitted
 from sql.errors import (
     CannotConnectNow,
     ConfigurationLimitExceeded,
-    DeadlockDetected,
     DiskFull,
-    LockNotAvailable,
     SerializationFailure,
     SnapshotTooOld,
     SqlError,
@@ -23,10 +21,6 @@ def refusal_error(refusal: r.Refused) -> SqlError:
     match refusal.reason:
         case r.LOCK_LEASE_OVER | r.FENCED | r.MOVED:
             return LeaderChanged()  # Outside a block the server retries the batch by itself.
-        case r.DEADLOCK:
-            return DeadlockDetected("deadlock detected", detail=refusal.detail)
-        case r.LOCK_TIMEOUT:
-            return LockNotAvailable("canceling statement due to lock timeout")
         case r.TOO_OLD:
             return SnapshotTooOld("snapshot too old")
         case r.DAMAGED:

@@ -78,7 +78,6 @@ class RoutedStore(StatementStore):
 
     __slots__ = ("routed", "scope")
     locker: RoutedLocker
-    locker_type = RoutedLocker
 
     def __init__(self, routed: RoutedKeys, reads: ReadSet | None = None) -> None:
         RowView.__init__(
@@ -88,7 +87,7 @@ class RoutedStore(StatementStore):
             routed.timestamp,
             routed.before_command,
             reads,
-            self.locker_type(routed),
+            RoutedLocker(routed),
         )
         self.routed = self.scope = routed
 

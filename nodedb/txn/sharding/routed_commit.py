@@ -116,7 +116,7 @@ async def commit(
 def _has_only_read(transaction: Transaction) -> bool:
     """Tell whether no group has anything to commit, or any lock to confirm (rule 27)."""
     participants = transaction.participants
-    has_locks = participants is not None and (participants.lock_leases or participants.terms)
+    has_locks = participants is not None and participants.lock_leases
     return not (transaction.buffer.writes or has_locks)
 
 
@@ -200,7 +200,7 @@ def _commit_at_local_leaders(
         timestamp += participants.timestamp_count - 1
     if timestamp <= newest.value:
         return None
-    router.newest_commit = newest.value = timestamp
+    newest.value = timestamp
     entries = []
     for group_id, rows in writes.items():
         command = RowWrites(timestamp, participants.id, rows)
@@ -237,7 +237,7 @@ def _admitted(
 ) -> list[tuple[GroupLeader, int, list[bytes]]] | None:
     """Validate in all its groups (rule 8); returns leader, term and written keys of each."""
     found = []
-    for group_id in {*writes, *participants.terms, *participants.lock_leases, *participants.reads}:
+    for group_id in {*writes, *participants.lock_leases, *participants.reads}:
         leader = router.local.leaders.get(group_id)
         if leader is None or not (term := leader.local.term_for(router.running.epoch)):
             return None
@@ -245,8 +245,7 @@ def _admitted(
         held, reads = participants.lock_leases.get(group_id, 0), participants.reads.get(group_id)
         closed = leader.fences.closed
         if (
-            participants.terms.get(group_id, term) != term
-            or (keys and len(writes) > 1 and not leader.local.votes_alone)
+            (keys and len(writes) > 1 and not leader.local.votes_alone)
             or (keys and closed and closed & written_vshards(writes[group_id]))
             or not leader.local.admits(participants.id, held, keys, reads, participants.snapshot)
         ):
@@ -269,8 +268,6 @@ async def commit_by_requests(
         await _hand_over_writes(router, transaction)
     participants = transaction.participants
     router.running.check_epoch(transaction)
-    if participants is not None:
-        participants.declare_locks(transaction.epoch)
     if catalog_change is not None and catalog_change() is not None:
         prepared = participants if is_prepared else None
         index = await router.coordination.decide_ddl(transaction, prepared, catalog_change)
@@ -286,7 +283,7 @@ async def commit_by_requests(
 def _relies_on_groups(transaction: Transaction) -> bool:
     """Tell whether any group has reads to validate or locks to confirm (rules 8, 27)."""
     participants = transaction.participants
-    return participants is not None and bool(participants.terms or participants.concerned())
+    return participants is not None and bool(participants.concerned())
 
 
 async def _hand_over_writes(router: Router, transaction: Transaction) -> None:

@@ -113,8 +113,6 @@ class Router:
         self.routing = routing
         self.local = local
         self.has_lease = has_lease
-        self.newest_commit = 0
-        """For central coordination: no commit of this leader term is above this; 0 if unknown."""
         self.require_room = _assume_room
         """Raises DiskFull (53100) unless so many bytes, by group, fit on the replicas' disks."""
         self.key_changes = KeyChanges(coordinator)

@@ -18,7 +18,7 @@ from cluster.follower_read import Choice, Eventual, ReadRefusal, choose, choose_
 from nodedb.txn.snapshots.timestamp_gaps import gap_times_of
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection
+    from collections.abc import Collection
 
     from cluster.follower_read import ReadLevel
     from nodedb.kv.group import DataGroup
@@ -67,12 +67,6 @@ class StaleReads:
 
     def __init__(self, group: DataGroup, metadata: MetadataState) -> None:
         self.source: ClosedSource | None = None
-        self.without_leader: Callable[[int], int] = lambda closed: closed
-        """Where an eventual read goes on, given the closed timestamp. Older clusters differ."""
-        self.newest_count = 0
-        """In an older cluster, strong reads that this node has answered without coordinating."""
-        self.gateway_write_count = 0
-        """The same for statements that have begun to write rows here."""
         self.served_count = 0
         """Reads, or blocks of them, that this node has answered from its replicas."""
         self.forwarded: Counter[ReadRefusal] = Counter()
@@ -134,8 +128,7 @@ class StaleReads:
     def _applied(self, seen: int) -> Choice:
         """Choose the replicas' last consistent state, because there is no leader."""
         group = self._group
-        closed = 0 if self.source is None else min(self.source.usable(), default=0)
-        timestamp = self.without_leader(closed)
+        timestamp = 0 if self.source is None else min(self.source.usable(), default=0)
         if group.prepared or not timestamp:
             return Choice(0, refusal=ReadRefusal.NOTHING_CLOSED)
         if timestamp < seen:

@@ -1,11 +1,7 @@
 """Where a node's transactions get their timestamps.
 
 ``LocalTimestamps`` asks the oracle in this process, the metadata leader, by a synchronous call.
-``TimestampRequests`` batches the requests of a node that does not lead, for a transport to carry.
-
-For both, a timestamp is above every one that was handed out before it was requested (PROTOCOL rule
-5). So a caller joins only a request that has not been sent yet, and no timestamp is fetched in
-advance, kept, or used twice.
+A timestamp is above every one that was handed out before it was requested (PROTOCOL rule 5).
 
 The transport between nodes, and the lease under which an oracle may answer, are elsewhere.
 """
@@ -18,7 +14,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import TimestampWindow, encode_command
-from cluster.metadata.oracle import COUNTER_BITS, physical_ms
+from cluster.metadata.oracle import physical_ms
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.txn.snapshots.timestamp_gaps import GAP_TIMESTAMPS, TimestampGaps
@@ -245,63 +241,6 @@ class LocalTimestamps:
             wait_ms / 1000,
             self.lead_seconds,
         )
-
-
-class TimestampRequests:
-    """Batches requests for timestamps while one is in flight. It does no I/O itself.
-
-    ``send(number, count)`` is called to send a request, and the owner reports its end by
-    ``on_reply`` or ``on_failure``. Only one request is in flight at a time. A caller that arrives
-    meanwhile waits for the next, because the timestamps in flight may be older than its call.
-    """
-
-    def __init__(self, send: Callable[[int, int], None]) -> None:
-        self._send = send
-        self._next_batch: list[tuple[Waiter[int], int]] = []
-        self._away: list[tuple[Waiter[int], int]] = []
-        self._number = 0
-        self._newest = 0
-
-    def request(self, count: int = 1) -> Waiter[int]:
-        """Return a waiter for the first of ``count`` timestamps in a row."""
-        assert 0 < count < 1 << COUNTER_BITS
-        waiter: Waiter[int] = Waiter()
-        self._next_batch.append((waiter, count))
-        if not self._away:
-            self._leave()
-        return waiter
-
-    def on_reply(self, number: int, first: int) -> None:
-        """Hand out the timestamps from ``first`` on; a reply that is no longer awaited is dropped.
-
-        The timestamps of a dropped reply stay unused, as do those of a cancelled waiter.
-        """
-        if not self._away or number != self._number:
-            return
-        assert first > self._newest, f"timestamp {first} after {self._newest}"
-        served, self._away = self._away, []
-        self._newest = first + sum(count for _, count in served) - 1
-        # Send the next request first, so that a resumed task that asks again joins a later one.
-        if self._next_batch:
-            self._leave()
-        for waiter, count in served:
-            waiter.set_result(first)
-            first += count
-
-    def on_failure(self, number: int, make_error: Callable[[], BaseException]) -> None:
-        """Fail those whose request is lost, each with an error of its own; the others are sent."""
-        if not self._away or number != self._number:
-            return
-        failed, self._away = self._away, []
-        if self._next_batch:
-            self._leave()
-        for waiter, _ in failed:
-            waiter.set_error(make_error())
-
-    def _leave(self) -> None:
-        self._away, self._next_batch = self._next_batch, []
-        self._number += 1
-        self._send(self._number, sum(count for _, count in self._away))
 
 
 def _wake(waiter: Waiter[None]) -> None:

@@ -96,7 +96,7 @@ class DataLeadership:
         """Tell whether this node may begin a strong statement right now."""
         if self.has_lease:
             return True
-        if not self.leader_term or self._transactions.finishing:
+        if not self.leader_term:
             return False
         # Quiescent groups let their leases expire, and renew them on demand.
         self._confirm()
@@ -105,7 +105,7 @@ class DataLeadership:
     @property
     def has_lease(self) -> bool:
         """Tell the same as ``may_serve``, without waking a quiescent group."""
-        return bool(self.leader_term) and not self._transactions.finishing and self._has_leases()
+        return bool(self.leader_term) and self._has_leases()
 
     def _has_leases(self) -> bool:
         """Tell whether this node has both groups' leader leases now (PROTOCOL rule 37)."""
@@ -219,12 +219,7 @@ class DataLeadership:
             else:
                 self._confirm()
         # Do not use ``may_serve`` here: called in every cycle, it would prevent quiescence.
-        is_serving = (
-            bool(self._waiting)
-            and self.leader_term > 0
-            and not self._transactions.finishing
-            and self._has_leases()
-        )
+        is_serving = bool(self._waiting) and self.leader_term > 0 and self._has_leases()
         known = data.leader_id, meta.leader_id
         if known != self._known or (is_serving and not self._was_serving):
             self._known = known

@@ -26,14 +26,9 @@ if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.kv.replication.replicator import Replicator
-    from nodedb.txn.manager import TransactionManager
 
 _LOGGER: Final = logging.getLogger("nodedb.placing")
 STEP_SECONDS: Final = 0.25
-TRANSACTIONS_SECONDS_MAX: Final = 10.0
-"""How long a transfer waits for a moment without locks. After that their holders get 40001."""
-UNFIT_SECONDS_MAX: Final = 1.0
-"""The same at an unfit node, where that moment may never come and all writers are waiting."""
 REPEAT_SECONDS: Final = 2.0
 
 
@@ -51,7 +46,6 @@ class LeadershipTransfers:
         self,
         replicator: Replicator,
         metadata: MetadataState,
-        transactions: TransactionManager,
         is_live: Callable[[int], bool],
         transfer: Callable[[int, int], None],
         fitness: FitnessBoard | None = None,
@@ -59,13 +53,11 @@ class LeadershipTransfers:
         """``transfer(group_id, node_id)`` asks for a change of leader, and may do nothing."""
         self._replicator = replicator
         self._metadata = metadata
-        self._transactions = transactions
         self._is_live = is_live
         self._transfer = transfer
         self._fitness = fitness or FitnessBoard()
         self._reason = ""
         self._told_at = -REPEAT_SECONDS
-        self._waits_since: float | None = None
 
     def say(self, reason: str) -> None:
         """Set the reason why this node should not lead, or clear it with ""."""
@@ -81,8 +73,6 @@ class LeadershipTransfers:
         node_id, cluster = self._replicator.node_id, self._metadata.cluster
         if self._reason or avoids_leading(cluster, node_id) or self._fitness.is_unfit(node_id):
             self._hand_over()
-        else:
-            self._waits_since = None
         now = self._replicator.now()
         told = cluster.settings.get((node_id, AVOIDS_LEADING_BECAUSE)) or ""
         if told == self._reason or now - self._told_at < REPEAT_SECONDS:
@@ -97,17 +87,6 @@ class LeadershipTransfers:
             if group_id != METADATA_GROUP and replica.core.is_leader
             if (successor := self._successor(group_id))
         ]
-        if not led:
-            self._waits_since = None
-            return
-        now = self._replicator.now()
-        if self._waits_since is None:
-            self._waits_since = now
-        is_unfit = self._fitness.is_unfit(self._replicator.node_id)
-        patience_seconds = UNFIT_SECONDS_MAX if is_unfit else TRANSACTIONS_SECONDS_MAX
-        is_late = now - self._waits_since >= patience_seconds
-        if self._transactions.coordination.holds_up_transfers() and not is_late:
-            return
         for group_id, successor in led:
             self._transfer(group_id, successor)
 
