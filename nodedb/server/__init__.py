@@ -3,7 +3,6 @@
 * ``node`` builds the subsystems in order and stops them. Start reading at ``NodeServer``.
 * ``member`` adds what a member of a cluster needs, and ``multiprocess`` runs several members as one
   node.
-* ``older_clusters`` adds what a member needs only below cluster version 16.
 * ``http`` serves the HTTP port, with ``metrics`` and the web ``console``; ``monitoring`` records
   the process's health.
 * ``cron`` runs schedules and automatic backups.

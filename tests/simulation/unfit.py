@@ -11,7 +11,6 @@ and all is in its place, three faults are made one after the other, and left in 
 
 from __future__ import annotations
 
-from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
 from cluster.ids import METADATA_GROUP
@@ -45,9 +44,8 @@ class JudgingMember(SpreadingMember):
             f"/store{self.node_id}",
             lambda to, report: self.world.network.send(self.node_id, to, "fitness", report),
         )
-        no_locks: Any = SimpleNamespace(coordination=SimpleNamespace(holds_up_transfers=bool))
         self.transfers = LeadershipTransfers(
-            self.replicator, self.metadata, no_locks, self._is_live, self.placing.hand_over, board
+            self.replicator, self.metadata, self._is_live, self.placing.hand_over, board
         )
         self._judge()
 

@@ -1,7 +1,6 @@
 """The journals of all data groups, as this process reaches them.
 
-A member of a cluster asks the groups' leaders. A standalone node, like a member of an older cluster
-with one group, reads its own replica up to the closed timestamp (ADR 0026).
+A member of a cluster asks the groups' leaders. A standalone node reads its own group.
 """
 
 from __future__ import annotations

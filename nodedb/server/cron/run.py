@@ -70,7 +70,6 @@ class ScheduledRun(Attachment):
         self.error: BaseException | None = None
         self._node = node
         self._epoch = node.forwarded_leadership.leader_term
-        """In an older cluster, whose leader coordinates everything, this is its term."""
         self._session: Session | None = None
         self._timer: Timer | None = None
 

@@ -149,9 +149,7 @@ class Routing:
             return (FIRST_DATA_GROUP,)
         if not vshards:
             is_known = self.last_cutover <= timestamp < TIMESTAMP_MAX
-            return (
-                self._owners if is_known and self._metadata.cluster.is_distributed else self.groups
-            )
+            return self._owners if is_known else self.groups
         return sorted({self.group_at(vshard, timestamp) for vshard in vshards})
 
     def with_hashed_rows(self, groups: Sequence[int]) -> Sequence[int]:

@@ -84,7 +84,7 @@ class GroupDirectory:
         return Configuration(record.voters, record.learners) if record else Configuration((), ())
 
     def is_everywhere(self, group_id: int) -> bool:
-        """Tell whether every process must have a replica of a group."""
+        """Tell whether every process must have a replica of a group, as far as is known."""
         return group_id <= FIRST_DATA_GROUP or not self._metadata.cluster.is_distributed
 
     def is_member(self, group_id: int) -> bool:

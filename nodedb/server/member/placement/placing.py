@@ -5,7 +5,7 @@ derives each from the current state (``cluster.membership.placement``). A step t
 simply derived and taken again.
 
 The data groups other than the first have replicas only where the metadata leader's plan puts them
-(``planning``). In an older cluster that is not distributed, every node has every group.
+(``planning``).
 """
 
 from __future__ import annotations
@@ -36,11 +36,7 @@ from cluster.metadata.departure import has_work_to_finish
 from cluster.metadata.settings import AVOIDS_LEADING_BECAUSE, value_of
 from cluster.metadata.topology import processes_of
 from nodedb.kv.fault_points import pass_no_step
-from nodedb.server.member.leadership.leadership_transfer import (
-    TRANSACTIONS_SECONDS_MAX,
-    UNFIT_SECONDS_MAX,
-    avoids_leading,
-)
+from nodedb.server.member.leadership.leadership_transfer import avoids_leading
 from nodedb.server.member.placement.directory import GroupDirectory, own_lack
 from nodedb.server.member.placement.planning import PlacementPlanner
 
@@ -62,6 +58,10 @@ REST_SECONDS: Final = 1.0
 CALM_SECONDS: Final = 0.5
 """The interval between steps while groups are busy but their placement is stable."""
 WARN_SECONDS: Final = 60.0
+TRANSACTIONS_SECONDS_MAX: Final = 10.0
+"""How long a hand-over tries to keep all locks. After that their holders get 40001."""
+UNFIT_SECONDS_MAX: Final = 1.0
+"""The same at an unfit node, where all writers are waiting."""
 DRAIN_PATIENCE_SECONDS: Final = 2.0
 """How long a drain's last phase still tries to hand its groups over without the loss of a lock."""
 _SAFE_VOTERS: Final = 3
@@ -109,8 +109,6 @@ class ReplicaPlacer:
         """When the groups are checked next, even if they are quiescent."""
         self.pass_step: Callable[[OperationStep], None] = pass_no_step
         """Called at each step, so that tests can kill the node (``nodedb.kv.fault_points``)."""
-        self.spread_leaders: Callable[[set[int], Callable[[int, int], bool]], None] = _no_spread
-        """Stands in for the plan's choice of leaders in an older cluster."""
         self.is_handing_over = False
         """Whether this node is draining, and so gives up every group that another can lead."""
         self._forces_at = math.inf
@@ -120,17 +118,17 @@ class ReplicaPlacer:
         publish: Callable[[PlacementPlan | None], None],
         hand_over: Callable[[int, int, float], None],
     ) -> None:
-        """Set how distributed coordination publishes the status and hands groups over."""
+        """Set how the status is published, and how a group is handed over with its locks."""
         self._publish, self._hand_over = publish, hand_over
 
     def step(self) -> None:
         """Take the next step in each group led here."""
         now = self._replicator.now()
         self._watch_transfers(now)
-        if self._metadata.cluster.is_distributed and self._is_calm(now):
+        if not self._metadata.cluster.is_served or self._is_calm(now):
             return
         nodes = self._nodes()
-        if self._publish is not None and self._metadata.cluster.is_distributed:
+        if self._publish is not None:
             self._publish(self._planner.plan(nodes))
         news = nodes, self.directory.board.version
         is_at_rest = not self._replicator.raft.has_awake and not self.is_handing_over
@@ -141,10 +139,7 @@ class ReplicaPlacer:
             if replica.core.is_leader and not self.is_handing_over:
                 self._step_group(group_id, replica, nodes)
         self._follow_data()
-        if self._metadata.cluster.is_distributed:
-            self._follow_plan()
-        elif not self.is_handing_over:
-            self.spread_leaders(self._settled_groups(nodes), self._may_take)
+        self._follow_plan()
         if self._replicator.replicas[METADATA_GROUP].core.is_leader:
             self._record(nodes)
             self._warn_of_lack(now)
@@ -179,8 +174,8 @@ class ReplicaPlacer:
         directory, own = self.directory, self._replicator.node_id
         for group_id in self._metadata.cluster.groups:
             voters = directory.configuration_of(group_id).voters
-            # Under distributed coordination a group with enough voters does not need this node.
-            is_safe = self._metadata.cluster.is_distributed and len(voters) >= min(
+            # A group with enough voters does not need this node.
+            is_safe = len(voters) >= min(
                 _SAFE_VOTERS, odd(replication_factor(self._metadata.cluster))
             )
             if own not in voters and not is_safe:
@@ -242,12 +237,12 @@ class ReplicaPlacer:
             # not promote a learner that the record lacks.
             recorded = cluster.groups[group_id].replicas if group_id in cluster.groups else ()
             matches = {peer: index for peer, index in matches.items() if peer in recorded}
-        if cluster.is_distributed and len(core.configuration.voters) == 1:
+        if len(core.configuration.voters) == 1:
             # A sole voter commits before it sends, so under load no learner ever gets close to its
             # current commit index. Compare with that of the last step.
             commit_index = self._committed.get(group_id) or commit_index
         copies = replication_factor(cluster)
-        is_first = cluster.is_distributed and group_id == FIRST_DATA_GROUP
+        is_first = group_id == FIRST_DATA_GROUP
         if is_first and copies < _SAFE_VOTERS and group_id not in cluster.vshard_groups():
             # Every process has this group anyway, and the metadata leader must lead it too.
             copies = _SAFE_VOTERS
@@ -300,18 +295,13 @@ class ReplicaPlacer:
         """Transfer a group together with its row locks. Call this until it is done."""
         if self._fitness.is_unfit(self._replicator.node_id):
             patience_seconds = min(patience_seconds, UNFIT_SECONDS_MAX)
-        if self._hand_over is None or not self._metadata.cluster.is_distributed:
+        if self._hand_over is None:
             self.start_transfer(group_id, successor)
         else:
             self._hand_over(group_id, successor, patience_seconds)
 
     def offered_groups(self) -> dict[int, int]:
-        """Return the data groups led here that a staying voter can take, each with the best one.
-
-        The one coordinator of an older cluster offers none, since its sessions end with its lead.
-        """
-        if not self._metadata.cluster.is_distributed:
-            return {}
+        """Return the data groups led here that a staying voter can take, each with the best one."""
         return {
             group_id: successors[-1]
             for group_id, replica in self._replicator.replicas.items()
@@ -362,11 +352,11 @@ class ReplicaPlacer:
                 # statements need not wait for a second transfer. The data group goes first, because
                 # its lock holders need the oracle to finish.
                 waits_for_locks = data.is_leader and not data.transferring_to
-                if waits_for_locks and self._metadata.cluster.is_distributed:
+                if waits_for_locks:
                     continue
                 data_successor = data.transferring_to or data.leader_id
                 successor = data_successor if data_successor in successors else successor
-            if group_id != METADATA_GROUP and self._metadata.cluster.is_distributed:
+            if group_id != METADATA_GROUP:
                 self.hand_over(group_id, successor, math.inf if now < self._forces_at else 0.0)
             else:
                 self._replicator.transfer_leadership(group_id, successor)
@@ -431,15 +421,6 @@ class ReplicaPlacer:
             if is_meant and self._may_take(group_id, successor):
                 self.hand_over(group_id, successor, math.inf)
 
-    def _settled_groups(self, nodes: tuple[PlacementNode, ...]) -> set[int]:
-        """Return the groups led here whose replicas need no change."""
-        replicas = self._replicator.replicas
-        return {
-            group_id
-            for group_id, known in self._settled.items()
-            if known == (nodes, replicas[group_id].core.configuration, None)
-        }
-
     def _record(self, nodes: tuple[PlacementNode, ...]) -> None:
         """Record the groups' current members and the nodes' progress in the metadata group."""
         if self._is_proposing:
@@ -489,7 +470,3 @@ class ReplicaPlacer:
             self._is_proposing = False
 
         waiter.on_done(done)
-
-
-def _no_spread(_settled: set[int], _may_take: Callable[[int, int], bool]) -> None:
-    """Leave the leaders where they are."""
