@@ -13,7 +13,6 @@ from nodedb.derived.feed import holds
 from nodedb.derived.feed.slots import Slots
 from nodedb.derived.feed.source import JournalSource
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.encoding.table_codec import codec_of
 from sql.catalog.changes import CatalogChange
 from sql.catalog.descriptor import Column, Table
@@ -24,7 +23,6 @@ from tests.lib.digests import replica_digest
 from tests.lib.small_cluster import Killed, SmallCluster, Task
 from tests.unit.nodedb.derived.feed.followers import Follower, as_text
 from tests.unit.nodedb.derived.feed.test_feed import failure
-from tests.unit.nodedb.server.member.reads.test_follower_reads import attach, attach_one
 
 SETTINGS = {
     "max_slot_wal_keep_size": 1,
@@ -53,18 +51,16 @@ class FeedCluster(SmallCluster):
             clustering_key=(0,),
         )
         self._change(CatalogChange(puts=(self.table,)))
-        self._wires, closed = attach(self)
-        for node_id, part in closed.items():
-            self._give_slots(node_id, part)
+        for node_id in self.nodes:
+            self._give_slots(node_id)
         self.followers[2].create()
 
     def _change(self, change: CatalogChange) -> None:
         task = Task(self._propose(self.node(1), CatalogCommand(change.encode())))
         self.wait_for(lambda: task.outcome == "ok")
 
-    def _give_slots(self, node_id: int, closed: Any) -> None:
+    def _give_slots(self, node_id: int) -> None:
         node = self.node(node_id)
-        node.coordination._closed = closed
         source = JournalSource(node.manager, node.metadata)
         slots = Slots(source, partial(self._propose, node))
         slots.setting = SETTINGS.__getitem__
@@ -72,7 +68,7 @@ class FeedCluster(SmallCluster):
 
     def restart(self, node_id: int) -> None:
         self.node(node_id).start()
-        self._give_slots(node_id, attach_one(self, self._wires, node_id))
+        self._give_slots(node_id)
 
     async def _propose(self, node: Any, command: Any) -> int:
         """Do as a member does, without messages."""
@@ -92,18 +88,8 @@ class FeedCluster(SmallCluster):
         raise LeaderChanged
 
     def insert(self, *numbers: int) -> None:
-        manager, codec = self.server().manager, codec_of(self.table)
-        transaction = manager.begin(1, Interrupts())
-        for number in numbers:
-            transaction.buffer.put(codec.key_of((number,)), codec.encode((number,)), 0)
-
-        async def commit() -> None:
-            await manager.prepare_commit(transaction)
-            await manager.commit(transaction)
-
-        task = Task(commit())
-        self.wait_for(lambda: task.done)
-        assert task.outcome == "ok"
+        codec = codec_of(self.table)
+        self.do(self.server().write({codec.key_of((n,)): codec.encode((n,)) for n in numbers}))
 
 
 def test_a_feed_at_a_follower_goes_on_through_the_loss_of_the_leader() -> None:
@@ -184,6 +170,7 @@ def test_a_replica_that_was_away_gets_the_journal_by_the_log_or_a_snapshot(
         cluster.insert(number)
         cluster.pass_time(0.1)
     cluster.restart(3)
+    cluster.elect(3)  # Feeds read the journal of the leader.
     assert cluster.followers[3].commits(confirms=False) == [f"t >{n}" for n in range(1, 30)]
     cluster.pass_time(2)
     digests = [replica_digest(node.engine, FIRST_DATA_GROUP) for node in cluster.nodes.values()]
@@ -207,6 +194,7 @@ def test_a_long_commit_is_noted_once_by_a_replica_that_dies_amid_it() -> None:
     cluster.insert(*range(9000))
     cluster.wait_for(lambda: not node.is_running)
     cluster.restart(3)
+    cluster.elect(3)  # Feeds read the journal of the leader.
     assert [e.new for e in cluster.followers[3].events(confirms=False)[1:-1]] == [
         (number,) for number in range(9000)
     ]

@@ -2,21 +2,26 @@
 
 from __future__ import annotations
 
+from itertools import count
 from typing import Any
 
 from cluster.ids import FIRST_DATA_GROUP
+from cluster.metadata.data import FIRST_EPOCH
 from cluster.raft.message import VoteResponse
 from nodedb.kv.keys import index_prefix, vshard_of
+from nodedb.kv.leader.group_leader import GroupLeader
 from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.requests import request as r
+from nodedb.kv.requests.request_locks import TakeLocks
 from nodedb.runtime.waiter import Runner, Waiter
-from nodedb.server.older_clusters.central.leader import CentralLeader
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
 KEY, OTHER = index_prefix(100, 1) + b"k", index_prefix(100, 1) + b"o"
 ELSEWHERE = 2
 """The group that has the decisions."""
+EPOCH = FIRST_EPOCH
+"""The epoch of whoever asks."""
 
 
 class Leader:
@@ -32,7 +37,10 @@ class Leader:
         """While it is there, no timestamp arrives."""
         node = self.node
         host = LeaderHost(node.replicator, node.timers, self.newest, self._allocate, self._ask)
-        self.leaseholder = CentralLeader(node.group, host)
+        self.leaseholder = GroupLeader(node.group, host)
+        self._ended: set[int] = set()
+        self.leaseholder.state.has_ended = self._ended.__contains__
+        self._numbers = count(1)
 
     async def _allocate(self) -> int:
         if self.held_back is not None:
@@ -42,22 +50,18 @@ class Leader:
     async def _ask(self, group_id: int, request: r.Request) -> r.Answer:
         raise r.Unanswered(f"nobody answers {request} for group {group_id}")
 
-    def send(self, request: r.Request, coordinator: int | None = None) -> list[Any]:
-        """Ask, maybe as the coordinator of a term; the list has the answer once it is there."""
-        answers = self.begin_to_ask(request, coordinator)
+    def send(self, request: r.Request) -> list[Any]:
+        """Ask; the list has the answer once it is there."""
+        answers = self.begin_to_ask(request)
         self.node.timers.run()
         return answers
 
-    def begin_to_ask(self, request: r.Request, coordinator: int | None = None) -> list[Any]:
+    def begin_to_ask(self, request: r.Request) -> list[Any]:
         """Ask, but do not let the log's turn come yet."""
         answers: list[Any] = []
-        leaseholder = self.leaseholder
 
         async def ask() -> None:
-            if coordinator is None:
-                answers.append(await leaseholder.answer(request))
-            else:
-                answers.append(await leaseholder.admission.answer(request, coordinator))
+            answers.append(await self.leaseholder.admission.answer(request, EPOCH))
 
         def ended(error: BaseException | None) -> None:
             if error is not None:
@@ -66,8 +70,8 @@ class Leader:
         Runner(ask(), ended).step()
         return answers
 
-    def ask(self, request: r.Request, coordinator: int | None = None) -> Any:
-        (answer,) = self.send(request, coordinator)
+    def ask(self, request: r.Request) -> Any:
+        (answer,) = self.send(request)
         return answer
 
     def begin(self) -> int:
@@ -76,11 +80,21 @@ class Leader:
         return name
 
     def lock(self, name: int, key: bytes = KEY, mode: int = ROW_UPDATE, lock_lease: int = 0) -> Any:
-        return self.ask(r.Lock(name, lock_lease, ((key, mode),), 0))
+        return self.ask(self.locking(name, key, mode, lock_lease))
+
+    def locking(self, name: int, key: bytes, mode: int, lock_lease: int = 0) -> TakeLocks:
+        number, vshards = next(self._numbers), [vshard_of(key[6:])]
+        return TakeLocks(name, EPOCH, lock_lease, number, [key], vshards, mode)
 
     def commit(self, name: int, lock_lease: int, payload: bytes = b"new") -> r.Commit:
         writes = [(vshard_of(KEY[6:]), KEY, payload)]
-        return r.Commit(name, lock_lease, self.newest.value, name, writes)
+        newest = self.newest.value
+        return r.Commit(name, lock_lease, newest, name, writes, epoch=EPOCH, renewed=newest)
+
+    def end_epoch(self) -> None:
+        """Have the leader learn that ``EPOCH`` has ended."""
+        self._ended.add(EPOCH)
+        self.leaseholder.lock_grants.release_epoch(EPOCH)
 
     def change_term(self) -> None:
         """Depose the leader by word of a newer term, and have it elected again."""

@@ -5,11 +5,32 @@ from __future__ import annotations
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.keys import vshard_of
 from nodedb.kv.leader.holders import SILENCE_SECONDS
-from nodedb.kv.leader.state import SETTLE_SECONDS
-from nodedb.kv.locks.table import ROW_SHARE_LOCK, ROW_UPDATE
+from nodedb.kv.leader.state import SETTLE_SECONDS, WAIT_SECONDS_MAX
+from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.requests import request as r
 from nodedb.runtime.waiter import Waiter
+from tests.lib.small_cluster import Task
 from tests.unit.nodedb.kv.leader.leader import ELSEWHERE, KEY, OTHER, Leader, reason
+
+
+def test_a_commit_gets_a_timestamp_above_earlier_reads() -> None:
+    """PROTOCOL rule 72."""
+    leader = Leader()
+    name = leader.begin()
+    request = leader.commit(name, leader.lock(name).lock_lease)
+    leader.ask(r.Read((KEY,), reader := leader.begin()))
+    assert leader.ask(request).outcome > reader
+
+
+def test_a_weakened_lock_excludes_only_what_its_remaining_mode_does() -> None:
+    leader = Leader()
+    name = leader.begin()
+    lock_lease = leader.lock(name, mode=ROW_SHARE_LOCK).lock_lease
+    leader.lock(name, lock_lease=lock_lease)
+    assert leader.lock(leader.begin(), mode=ROW_KEY_SHARE).versions == [None]
+    assert leader.ask(r.Unlock(name, lock_lease, (), ((KEY, ROW_SHARE_LOCK),))) == r.Done()
+    assert leader.lock(leader.begin()).versions == [None]
+    assert leader.lock(leader.begin(), mode=ROW_KEY_SHARE).versions == [(0, None)]
 
 
 def test_a_repeated_commit_is_answered_from_its_record() -> None:
@@ -61,13 +82,14 @@ def test_a_prepared_transaction_keeps_its_locks_under_the_next_leader() -> None:
     leader.change_term()
     assert isinstance(leader.ask(prepare), r.Prepared)
     for key in (KEY, OTHER):
-        answers = leader.send(r.Lock(other, 0, ((key, ROW_UPDATE),), 0))
-        leader.node.timers.advance(0.1)
-        assert reason(answers[0]) == r.LOCK_TIMEOUT
+        answers = leader.send(leader.locking(other, key, ROW_UPDATE))
+        assert not answers
+        leader.node.timers.advance(WAIT_SECONDS_MAX + 1)
+        assert reason(answers[0]) == r.NOT_SERVED
         assert answers[0].blockers == (name,)
     leader.ask(r.Finish(name, leader.begin()))
     assert leader.node.group.newest(KEY) == b"new"
-    assert isinstance(leader.lock(other, OTHER), r.Locked)
+    assert leader.lock(other, OTHER).versions == [(0, None)]
 
 
 def test_a_decision_that_its_leader_could_not_write_down_is_asked_for_again() -> None:
@@ -138,55 +160,50 @@ def test_transaction_stays_aborted_after_a_status_request_reported_it() -> None:
     assert leader.node.group.newest(KEY) is None
 
 
-DEPOSED, PRESENT = 4, 5
-"""Terms of coordinators."""
-
-
-def test_a_deposed_coordinator_learns_what_its_unanswered_commit_has_done() -> None:
+def test_a_fenced_coordinator_learns_what_its_unanswered_commit_has_done() -> None:
     leader = Leader()
     name = leader.begin()
     request = leader.commit(name, leader.lock(name).lock_lease)
-    outcome = leader.ask(request, DEPOSED)
-    leader.ask(r.Fence(PRESENT))
-    assert leader.ask(request, DEPOSED) == outcome
+    outcome = leader.ask(request)
+    leader.end_epoch()
+    assert leader.ask(request) == outcome
     leader.change_term()
-    assert leader.ask(request, DEPOSED) == outcome
-    assert reason(leader.ask(r.Lock(name, 0, ((KEY, ROW_UPDATE),), 0), DEPOSED)) == r.FENCED
+    assert leader.ask(request) == outcome
+    assert reason(leader.lock(name)) == r.FENCED
 
 
 def test_delayed_commit_stays_aborted_after_coordinator_is_fenced() -> None:
     leader = Leader()
     name = leader.begin()
     request = leader.commit(name, leader.lock(name).lock_lease)
-    leader.ask(r.Fence(PRESENT))
-    assert leader.ask(request, DEPOSED) == r.Ended(0)
-    # As if it had been on its way since before the fence.
+    leader.end_epoch()
     assert leader.ask(request) == r.Ended(0)
+    # As if it had passed the check of its epoch before the fence.
+    assert Task(leader.leaseholder.answer(request)).value == r.Ended(0)
     assert leader.node.group.newest(KEY) is None
 
 
-def test_a_deposed_coordinator_learns_what_was_decided_and_decides_no_more() -> None:
+def test_a_fenced_coordinator_learns_what_was_decided_and_decides_no_more() -> None:
     leader = Leader()
     names = leader.begin(), leader.begin()
     for name, key in zip(names, (KEY, OTHER), strict=True):
         lock_lease = leader.lock(name, key).lock_lease
         writes = [(vshard_of(key[6:]), key, b"new")]
         prepare = r.Prepare(name, lock_lease, leader.newest.value, name, FIRST_DATA_GROUP, writes)
-        assert isinstance(leader.ask(prepare, DEPOSED), r.Prepared)
+        assert isinstance(leader.ask(prepare), r.Prepared)
     decided, undecided = (r.Decide(name, leader.begin(), (FIRST_DATA_GROUP,)) for name in names)
-    assert leader.ask(decided, DEPOSED) == r.Ended(decided.commit_timestamp)
+    assert leader.ask(decided) == r.Ended(decided.commit_timestamp)
 
-    answers = leader.send(r.Fence(PRESENT))
-    assert answers or reason(leader.ask(undecided, DEPOSED)) == r.NOT_SERVED
+    leader.end_epoch()
+    assert reason(leader.begin_to_ask(undecided)[0]) == r.NOT_SERVED
     leader.node.timers.advance(1)
-    assert answers == [r.Done()]
-    assert leader.ask(undecided, DEPOSED) == r.Ended(0)
+    assert leader.ask(undecided) == r.Ended(0)
     assert leader.node.group.newest(OTHER) is None
-    assert leader.ask(decided, DEPOSED) == r.Ended(decided.commit_timestamp)
+    assert leader.ask(decided) == r.Ended(decided.commit_timestamp)
     leader.ask(r.Forget((decided.transaction_id,)))
-    assert leader.ask(decided, DEPOSED) == r.Ended(decided.commit_timestamp)
+    assert leader.ask(decided) == r.Ended(decided.commit_timestamp)
     unknown = r.Decide(leader.begin(), leader.begin(), (FIRST_DATA_GROUP,))
-    assert leader.ask(unknown, DEPOSED) == r.Ended(r.FORGOTTEN)
+    assert leader.ask(unknown) == r.Ended(r.FORGOTTEN)
 
 
 def test_a_read_that_waits_while_the_node_stops_is_refused() -> None:

@@ -36,7 +36,7 @@ def fill(cluster, leader):
 
 
 def leader_amid_a_commit():
-    cluster = replicated.SmallCluster()
+    cluster = replicated.RaftCluster()
     leader = cluster.elect(1)
     cluster.pass_time(3)
     replicated.propose(leader, 0, b"first")

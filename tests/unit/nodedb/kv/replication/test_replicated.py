@@ -1,6 +1,6 @@
 """Three replicators: quorum before acknowledgement, proposal outcomes, disks, restarts, snapshots.
 
-The network, the disks and time are simulated, and nothing fails by chance (``small_cluster``). The
+The network, the disks and time are simulated, and nothing fails by chance (``raft_cluster``). The
 simulation's checkers watch each test too. Mistakes R1, R2, R3, R6 and R9 are
 named where a test would catch them.
 """
@@ -23,7 +23,8 @@ from nodedb.kv.replication.replicator import REPLICATED_ENTRY_BYTES_MAX
 from nodedb.kv.replication.withdrawal import stored_withdrawal
 from nodedb.runtime.errors import DamagedValue
 from sql.errors import ConfigurationLimitExceeded
-from tests.lib.small_cluster import Killed, SmallCluster, row_key
+from tests.lib.raft_cluster import Killed, RaftCluster
+from tests.lib.small_cluster import row_key
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Iterator
@@ -56,7 +57,7 @@ def value(node: Any, number: int) -> bytes | None:
 
 
 def test_an_entry_is_acknowledged_once_a_quorum_has_it_durably() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     cluster.isolate(2)
     cluster.isolate(3)
@@ -74,7 +75,7 @@ def test_an_entry_is_acknowledged_once_a_quorum_has_it_durably() -> None:
 
 def test_a_follower_answers_after_its_flush_and_not_before() -> None:
     """R3: nothing that promises durability leaves before it."""
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     cluster.pass_time(1)
     cluster.isolate(3)
@@ -103,7 +104,7 @@ def test_a_follower_answers_after_its_flush_and_not_before() -> None:
 
 def test_an_acknowledgement_names_what_has_matched() -> None:
     """R2: a stale tail of the follower's own is not counted."""
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     old = cluster.elect(1)
     cluster.isolate(1)
     stale = [propose(old, n) for n in range(100, 120)]
@@ -128,7 +129,7 @@ def test_an_acknowledgement_names_what_has_matched() -> None:
 
 def test_proposal_overwritten_by_another_leader_fails_with_40001() -> None:
     """R9: the waiter knows its term; the other entry at the index is not its own."""
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     old = cluster.elect(1)
     cluster.isolate(1)
     lost = propose(old, 1, b"old")
@@ -146,7 +147,7 @@ def test_proposal_overwritten_by_another_leader_fails_with_40001() -> None:
 
 def test_old_leader_acknowledges_a_proposal_that_its_successor_committed() -> None:
     """The entry survives its leader: the waiter hears so, for it is that very entry."""
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     old = cluster.elect(1)
     waiter = propose(old, 1)
     cluster.pass_time(0.0)  # Flushed, and on its way to both.
@@ -162,7 +163,7 @@ def test_old_leader_acknowledges_a_proposal_that_its_successor_committed() -> No
 
 
 def test_proposal_with_unknown_outcome_fails_with_40003_after_a_bound() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     old = cluster.elect(1)
     cluster.isolate(1)
     waiter = propose(old, 1)
@@ -179,7 +180,7 @@ def test_proposals_of_two_times_as_the_leader_at_the_same_indexes() -> None:
 
     The first ones are settled by what is committed at their indexes, and stand in nobody's way.
     """
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     first = cluster.elect(1)
     cluster.isolate(1)
     early = [propose(first, n, b"early") for n in range(100, 130)]
@@ -198,14 +199,14 @@ def test_proposals_of_two_times_as_the_leader_at_the_same_indexes() -> None:
     assert value(first, 100) is None
 
 
-def _hand_over(cluster: SmallCluster, leader: Any, target: int) -> bool:
+def _hand_over(cluster: RaftCluster, leader: Any, target: int) -> bool:
     if leader.core(GROUP).is_leader:
         leader.replicator.transfer_leadership(GROUP, target)
     return cluster.node(target).core(GROUP).is_leader
 
 
 def test_giving_up_on_old_proposals_leaves_the_new_ones_alone() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     first = cluster.elect(1)
     cluster.isolate(1)
     early = propose(first, 1, b"early")
@@ -225,7 +226,7 @@ def test_giving_up_on_old_proposals_leaves_the_new_ones_alone() -> None:
 
 
 def test_proposals_during_a_transfer_are_refused_and_earlier_ones_commit() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     cluster.isolate(2)
     waiter = propose(leader, 1)
@@ -246,7 +247,7 @@ def fill_disk(node: Any) -> None:
     node.disk.quota = 0
 
 
-def use_up(cluster: SmallCluster, leader: Any, full: Any) -> None:
+def use_up(cluster: RaftCluster, leader: Any, full: Any) -> None:
     """Write until the full disk is met."""
     for number in range(1000, 1400):
         waiter = propose(leader, number, bytes(3000))
@@ -259,7 +260,7 @@ def use_up(cluster: SmallCluster, leader: Any, full: Any) -> None:
 
 
 def test_a_leader_with_a_full_disk_refuses_and_goes_on_leading() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     fill_disk(leader)
     use_up(cluster, leader, leader)
@@ -267,7 +268,7 @@ def test_a_leader_with_a_full_disk_refuses_and_goes_on_leading() -> None:
     cluster.pass_time(5)
     assert leader.core(GROUP).is_leader
     assert leader.core(GROUP).term == term
-    assert leader.leadership.may_serve
+    assert leader.may_serve
     leader.disk.quota = 1 << 30
     waiter = propose(leader, 1)
     cluster.wait_for(lambda: waiter.done)
@@ -276,7 +277,7 @@ def test_a_leader_with_a_full_disk_refuses_and_goes_on_leading() -> None:
 
 
 def test_a_follower_with_a_full_disk_keeps_silent_until_there_is_space() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     follower = cluster.node(2)
     fill_disk(follower)
@@ -297,7 +298,7 @@ def test_a_follower_with_a_full_disk_keeps_silent_until_there_is_space() -> None
 
 def test_full_disk_withdraws_only_the_proposals_of_the_current_cycle() -> None:
     """Those of an earlier time as the leader are still to be told what became of them."""
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     old = cluster.elect(1)
     cluster.isolate(1)
     early = [propose(old, n) for n in range(10, 20)]
@@ -343,7 +344,7 @@ def test_nothing_acknowledged_is_lost_at_any_place_of_applying(place: Place) -> 
 
 
 def crash_and_compare(place: Place, victim: int) -> None:
-    cluster = SmallCluster(kept_entries=5, segment_bytes=1 << 14)
+    cluster = RaftCluster(kept_entries=5, segment_bytes=1 << 14)
     leader = cluster.elect(1)
     node = cluster.node(victim)
     left = [3]
@@ -369,7 +370,6 @@ def crash_and_compare(place: Place, victim: int) -> None:
     node.start()
     assert (node.disk, node.node_id) == before
     serving = cluster.server()
-    cluster.wait_for(lambda: serving.leadership.may_serve)
     last = propose(serving, 999)
     cluster.wait_for(lambda: last.done)
     cluster.wait_for(lambda: all(value(n, 999) for n in cluster.nodes.values()))
@@ -384,7 +384,7 @@ def crash_and_compare(place: Place, victim: int) -> None:
 
 def test_a_vote_is_not_given_twice_in_a_term() -> None:
     """R1."""
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     cluster.elect(1)
     term = cluster.node(3).core(GROUP).term
     voted = cluster.node(3).core(GROUP).voted_for
@@ -398,7 +398,7 @@ def test_a_vote_is_not_given_twice_in_a_term() -> None:
 
 
 def test_a_follower_applies_a_long_entry_in_slices_and_others_behind_it() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     follower = cluster.node(2)
     count = 3 * APPLY_SLICE_ROWS
@@ -432,7 +432,7 @@ def damage_second_slice(node: Any) -> DamagedValue:
 
 
 def test_a_replica_that_meets_damage_amid_a_long_entry_withdraws() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     torn: list[int] = []
     leader.replicator.can_replace = lambda _group_id: True
@@ -448,7 +448,7 @@ def test_a_replica_that_meets_damage_amid_a_long_entry_withdraws() -> None:
 
 
 def test_a_node_stops_for_such_damage_if_nobody_can_replace_its_replica() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader, follower = cluster.elect(1), cluster.node(2)
     damage = damage_second_slice(follower)
     stopped: list[Any] = []
@@ -464,7 +464,7 @@ def test_a_node_stops_for_such_damage_if_nobody_can_replace_its_replica() -> Non
 
 
 def test_an_entry_that_no_frame_carries_is_refused() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     with pytest.raises(ConfigurationLimitExceeded):
         propose(leader, 1, bytes(REPLICATED_ENTRY_BYTES_MAX + 1))
@@ -474,7 +474,7 @@ def test_an_entry_that_no_frame_carries_is_refused() -> None:
 
 
 def test_compaction_keeps_what_a_peer_a_little_behind_needs() -> None:
-    cluster = SmallCluster(kept_entries=50)
+    cluster = RaftCluster(kept_entries=50)
     leader = cluster.elect(1)
     cluster.stop(cluster.node(3))
     write(cluster, leader, 30)
@@ -486,7 +486,7 @@ def test_compaction_keeps_what_a_peer_a_little_behind_needs() -> None:
 
 def test_a_replica_that_is_far_behind_gets_a_snapshot_with_its_rows() -> None:
     """R6: the log is compacted, and the snapshot carries the state."""
-    cluster = SmallCluster(kept_entries=5)
+    cluster = RaftCluster(kept_entries=5)
     leader = cluster.elect(1)
     cluster.stop(cluster.node(3))
     for last in (58, 59, 60, 61):
@@ -502,7 +502,7 @@ def test_a_replica_that_is_far_behind_gets_a_snapshot_with_its_rows() -> None:
     assert late.wal.first_index(GROUP) > 40
 
 
-def write(cluster: SmallCluster, leader: Any, last: int, *, start: int = 1) -> None:
+def write(cluster: RaftCluster, leader: Any, last: int, *, start: int = 1) -> None:
     for number in range(start, last + 1):
         waiter = propose(leader, number)
         cluster.wait_for(lambda w=waiter: w.done)
@@ -522,7 +522,7 @@ def install(node: Any, index: int, term: int) -> None:
 
 def test_a_node_stops_if_an_installed_configuration_is_damaged(monkeypatch) -> None:
     """Its state is the snapshot's by then, and its log and its core are not."""
-    cluster, damage = SmallCluster(), DamagedValue("group1.meta", b"raft-configuration")
+    cluster, damage = RaftCluster(), DamagedValue("group1.meta", b"raft-configuration")
     cluster.elect(1)
     follower = cluster.nodes[2]
 
@@ -535,7 +535,7 @@ def test_a_node_stops_if_an_installed_configuration_is_damaged(monkeypatch) -> N
 
 
 def test_snapshot_makes_the_outcome_of_open_proposals_unknown() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     old = cluster.elect(1)
     cluster.isolate(1)
     waiter = propose(old, 1)
@@ -549,7 +549,7 @@ def test_snapshot_makes_the_outcome_of_open_proposals_unknown() -> None:
 
 def test_a_snapshot_does_not_cut_off_what_was_acknowledged_behind_it() -> None:
     """The log went on while the snapshot was on its way (Raft paper, figure 13, step 6)."""
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     write(cluster, leader, 20)
     follower = cluster.node(2)
@@ -570,7 +570,7 @@ def test_a_snapshot_does_not_cut_off_what_was_acknowledged_behind_it() -> None:
 
 
 def test_nothing_is_applied_while_a_snapshot_is_installed() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     write(cluster, leader, 3)
     follower = cluster.node(2)
@@ -579,7 +579,7 @@ def test_nothing_is_applied_while_a_snapshot_is_installed() -> None:
     write(cluster, leader, 6, start=4)
     cluster.pass_time(1)
     assert value(follower, 4) is None
-    assert not follower.leadership.may_serve_stale
+    assert not follower.replicator.replicas[GROUP].is_readable
     follower.replicator.cancel_install(GROUP)
     cluster.wait_for(lambda: value(follower, 6) == b"row")
 
@@ -588,7 +588,7 @@ def test_nothing_is_applied_while_a_snapshot_is_installed() -> None:
 
 
 def test_membership_changes_are_stored_in_the_engine() -> None:
-    cluster = SmallCluster(has_spare=True)
+    cluster = RaftCluster(has_spare=True)
     leader = cluster.elect(1)
     leader.replicator.propose_conf_change(GROUP, ConfChange("add_learner", 4))
     cluster.wait_for(lambda: not leader.core(GROUP).conf_change_in_flight)
@@ -613,7 +613,7 @@ def test_membership_changes_are_stored_in_the_engine() -> None:
 
 
 def test_a_confirmed_read_needs_a_quorum() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     read = leader.replicator.read_index(GROUP)
     cluster.wait_for(lambda: read.done)
@@ -625,7 +625,7 @@ def test_a_confirmed_read_needs_a_quorum() -> None:
 
 
 def test_fatal_error_ends_waiting_reads_and_proposals() -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     cluster.isolate(1)
     read = leader.replicator.read_index(GROUP)
@@ -643,7 +643,7 @@ def test_fatal_error_ends_waiting_reads_and_proposals() -> None:
 
 
 def test_an_only_voters_reads_are_answered() -> None:
-    cluster = SmallCluster(1)
+    cluster = RaftCluster(1)
     node = cluster.server()
     read = node.replicator.read_index(GROUP)
     cluster.wait_for(lambda: read.done)
@@ -652,7 +652,7 @@ def test_an_only_voters_reads_are_answered() -> None:
 
 @pytest.mark.parametrize(("row_bytes", "seconds"), [(10, 2.0), (BUSY_BYTES, 0.5)])
 def test_the_engine_commits_sooner_when_there_is_much(row_bytes: int, seconds: float) -> None:
-    cluster = SmallCluster()
+    cluster = RaftCluster()
     leader = cluster.elect(1)
     cluster.pass_time(3)
     leader.replicator.retention.busy_bytes = BUSY_BYTES

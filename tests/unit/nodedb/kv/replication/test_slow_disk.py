@@ -174,7 +174,7 @@ def test_slices_wait_for_an_engine_that_is_behind(node):
 
 
 def member_amid_a_commit(row_bytes):
-    cluster = replicated.SmallCluster()
+    cluster = replicated.RaftCluster()
     leader = cluster.elect(1)
     cluster.pass_time(3)
     leader.engine.jobs.errands = HeldErrands()
@@ -202,7 +202,7 @@ def test_a_writeback_is_hurried_when_the_next_commit_is_due():
 
 
 def test_a_follower_with_a_slow_disk_neither_stands_still_nor_doubts_its_leader():
-    cluster = replicated.SmallCluster()
+    cluster = replicated.RaftCluster()
     leader, slow = cluster.elect(1), cluster.node(2)
     errands = slow.wal.jobs.errands = HeldErrands()
     slow.replicator.flush_seconds = lambda: 0.5

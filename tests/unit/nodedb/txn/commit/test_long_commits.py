@@ -12,37 +12,32 @@ import pytest
 
 from nodedb.kv.fault_points import Place
 from nodedb.kv.replication import applier
-from nodedb.runtime.waiter import Interrupts
-from nodedb.txn.commit import log_commit, prepared_rows, slices
-from tests.lib.small_cluster import Killed, SmallCluster, Task, row_key
+from nodedb.txn.groups.coordinator import Coordinator
+from nodedb.txn.sharding import routed_commit
+from tests.lib.small_cluster import SmallCluster, Task, row_key
 
 ROWS = 120
+CHUNK_ROWS = 20
+STEP_SECONDS = 0.001
 
 
 @pytest.fixture(autouse=True)
 def _small_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Make a few rows a long transaction, of several chunks with several slices each."""
-    monkeypatch.setattr(log_commit, "LONG_BYTES", 1000)
-    monkeypatch.setattr(slices, "APPLY_SLICE_ROWS", 10)
-    monkeypatch.setattr(slices, "SLICE_BYTES", 100)  # A slice ends behind seven rows.
-    monkeypatch.setattr(prepared_rows, "LONG_BYTES", 1000)
-    monkeypatch.setattr(prepared_rows, "CHUNK_BYTES", 600)
+    """Make a few rows a long transaction of several chunks."""
+    monkeypatch.setattr(routed_commit, "APPLY_SLICE_ROWS", CHUNK_ROWS)
+    monkeypatch.setattr(Coordinator, "long_keys", CHUNK_ROWS)
+    monkeypatch.setattr(Coordinator, "chunk_keys_max", CHUNK_ROWS)
 
 
 def begin(node: Any, *, reads: int = -1) -> Task:
     """Begin to commit many rows; ``reads`` is a row that a serializable one has looked at."""
-    transaction = node.manager.begin(1, Interrupts())
+    transaction = node.world.do(node.begin())
     if reads >= 0:
         transaction.is_snapshot = transaction.is_validated = True
-        assert node.manager.statement_store(transaction).read_payload(row_key(reads)) is None
+        assert node.world.do(node.read(transaction, row_key(reads))) is None
     for row in range(ROWS):
         transaction.buffer.put(row_key(row), b"payload of a row", 0)
-
-    async def commit() -> None:
-        await node.manager.prepare_commit(transaction)
-        await node.manager.commit(transaction)
-
-    return Task(commit())
+    return Task(node.commit(transaction))
 
 
 def facts(node: Any) -> tuple[bool, int, int]:
@@ -58,22 +53,8 @@ def facts(node: Any) -> tuple[bool, int, int]:
 
 
 def settle(cluster: SmallCluster) -> bool:
-    """Heal, start who is down, wait until all are equal; return whether the rows are there."""
-    cluster.network.heal()
-    for node in cluster.nodes.values():
-        node.on_place = None
-        node.disk.quota = 1 << 30
-        if not node.is_running:
-            node.start()
-    cluster.server()
-    cluster.wait_for(
-        lambda: all(
-            len({node.replicator.applied_index(group) for node in cluster.nodes.values()}) == 1
-            and len({node.core(group).commit_index for node in cluster.nodes.values()}) == 1
-            for group in cluster.groups
-        ),
-        30,
-    )
+    """Undo all faults, and return whether the rows are there."""
+    cluster.settle()
     found = {facts(node) for node in cluster.nodes.values()}
     assert found <= {(True, 0, 0), (False, 0, 0)}, found
     assert len(found) == 1
@@ -85,7 +66,7 @@ def check(cluster: SmallCluster, task: Task) -> bool:
     is_committed = settle(cluster)
     if task.outcome == "ok":
         assert is_committed
-    elif task.outcome in ("40001", "53100"):
+    elif task.outcome in ("40001", "53100", "57P03"):
         assert not is_committed
     return is_committed
 
@@ -102,14 +83,14 @@ def test_rows_in_several_entries_are_committed_together() -> None:
     most = [0]
 
     def watch(_: object) -> None:
-        most[0] = max(most[0], facts(leader)[2])
+        most[0] = max([most[0], *leader.group.chunks.counts.values()])
 
     before = leader.replicator.applied_index(1)
     leader.on_place = watch
     task = begin(leader)
     cluster.wait_for(lambda: task.done)
     assert task.outcome == "ok"
-    assert most[0] == -(-ROWS // 7)
+    assert most[0] == ROWS // CHUNK_ROWS
     assert leader.replicator.applied_index(1) - before > 3
     assert settle(cluster)
 
@@ -121,15 +102,8 @@ def test_a_leader_that_dies_anywhere_leaves_all_or_nothing() -> None:
     while True:
         nth += 3
         cluster, leader = started()
-        left = [nth]
-
-        def die(_: object, left: list[int] = left) -> None:
-            left[0] -= 1
-            if not left[0]:
-                raise Killed
-
-        leader.on_place = die
         task = begin(leader)
+        leader.die_at(nth)
         cluster.wait_for(lambda n=leader, t=task: not n.is_running or t.done)
         survived = leader.is_running
         if not survived:
@@ -145,11 +119,10 @@ def test_a_leader_that_dies_anywhere_leaves_all_or_nothing() -> None:
 def test_a_leader_that_is_cut_off_anywhere_leaves_all_or_nothing(steps: int) -> None:
     cluster, leader = started()
     task = begin(leader)
-    cluster.pass_time(steps * 0.0004)
+    cluster.pass_time(steps * STEP_SECONDS)
     cluster.isolate(1)
     cluster.elect_among(2, 3)
-    cluster.pass_time(8)
-    assert task.done, "the client must hear something"
+    cluster.wait_for(lambda: task.done)  # The client must hear something.
     check(cluster, task)
 
 
@@ -158,7 +131,7 @@ def test_a_lead_that_is_lost_and_won_again_leaves_no_chunks(steps: int) -> None:
     """What this node began in one term it does not go on with in another."""
     cluster, leader = started()
     task = begin(leader)
-    cluster.pass_time(steps * 0.0004)
+    cluster.pass_time(steps * STEP_SECONDS)
     cluster.elect(2)
     cluster.elect(1)
     cluster.wait_for(lambda: task.done)
@@ -188,10 +161,8 @@ def test_a_follower_catches_up_on_chunks_in_steps(monkeypatch: pytest.MonkeyPatc
 
 def test_full_disk_amid_a_long_commit_leaves_all_or_nothing() -> None:
     cluster, leader = started()
-    count = [0]
 
     def fill(_: object) -> None:
-        count[0] += 1
         if leader.group.chunks.counts:
             leader.disk.quota = 0
 
@@ -209,13 +180,13 @@ def test_full_disk_amid_a_long_commit_leaves_all_or_nothing() -> None:
 def test_serializable_long_commit_conflicts_with_commits_between_its_chunks(steps: int) -> None:
     """Each has read what the other writes: at most one of them commits on the old state."""
     cluster, leader = started()
-    task = begin(leader, reads=ROWS + 1)
-    cluster.pass_time(steps * 0.0004)
-    other = leader.manager.begin(2, Interrupts())
+    node = cluster.node(2)
+    other = cluster.do(node.begin())
     other.is_snapshot = other.is_validated = True
-    if leader.manager.statement_store(other).read_payload(row_key(0)) is not None:
-        return  # It has seen the first one's rows: no conflict.
+    assert cluster.do(node.read(other, row_key(0))) is None
     other.buffer.put(row_key(ROWS + 1), b"row 0 is absent", 0)
-    second = Task(leader.manager.commit(other))
+    task = begin(leader, reads=ROWS + 1)
+    cluster.pass_time(steps * STEP_SECONDS)
+    second = Task(node.commit(other))
     cluster.wait_for(lambda: task.done and second.done)
-    assert [task.outcome, second.outcome].count("ok") <= 1
+    assert sorted((task.outcome, second.outcome)) in (["40001", "ok"], ["40001", "40001"])

@@ -8,31 +8,32 @@ import pytest
 
 from cluster.metadata.oracle import physical_ms
 from nodedb.runtime.errors import StorageError
-from nodedb.runtime.waiter import Interrupts
-from nodedb.txn.snapshots.mvcc_gc import REPLICATED_TTL_SECONDS_MIN, GarbageCollector
+from nodedb.txn.snapshots.mvcc_gc import (
+    REPLICATED_TTL_SECONDS_MIN,
+    ROUNDS_PER_TTL,
+    GarbageCollector,
+)
 from tests.lib.small_cluster import SmallCluster, Task, row_key
 
 TTL_SECONDS = 40
 
 
 def put(cluster: SmallCluster, node: Any, payload: bytes) -> None:
-    transaction = node.manager.begin(1, Interrupts())
-    transaction.buffer.put(row_key(1), payload, 0)
+    cluster.do(node.write({row_key(1): payload}))
 
-    async def commit() -> int:
-        await node.manager.timestamps.ready(Interrupts())
-        return await node.manager.commit(transaction)
 
-    task = Task(commit())
-    cluster.wait_for(lambda: task.done)
-    assert task.outcome == "ok"
+def collector(node: Any, ttl_seconds: int, **options: Any) -> GarbageCollector:
+    """Return a collector. In a cluster it keeps ``REPLICATED_TTL_SECONDS_MIN`` at least."""
+    return GarbageCollector(
+        node.manager, node.clock, node, ttl_seconds, horizon=node.horizon, **options
+    )
 
 
 def collected() -> tuple[SmallCluster, Any]:
     cluster = SmallCluster()
     leader = cluster.elect(1)
     for node in cluster.nodes.values():
-        GarbageCollector(node.manager, node.clock, node, TTL_SECONDS).schedule_rounds()
+        collector(node, TTL_SECONDS).schedule_rounds()
     return cluster, leader
 
 
@@ -61,10 +62,11 @@ def test_old_versions_go_on_every_replica_and_young_ones_stay() -> None:
 def test_follower_does_not_propose_a_watermark() -> None:
     cluster, leader = collected()
     put(cluster, leader, b"x")
+    cluster.pass_time(REPLICATED_TTL_SECONDS_MIN + 1)
     for follower in (cluster.node(2), cluster.node(3)):
-        collection = GarbageCollector(follower.manager, follower.clock, follower, 0)
+        collection = collector(follower, 0)
         assert Task(collection._raise_watermark()).outcome == "ok"
-    collection = GarbageCollector(leader.manager, leader.clock, leader, 0)
+    collection = collector(leader, 0)
     raising = Task(collection._raise_watermark())
     assert not raising.done
     cluster.wait_for(lambda: raising.done)
@@ -72,16 +74,18 @@ def test_follower_does_not_propose_a_watermark() -> None:
     assert Task(collection._raise_watermark()).outcome == "ok", "nothing was written since"
 
 
-def test_running_snapshots_hold_the_watermark_back() -> None:
+@pytest.mark.parametrize("node_id", [1, 2])
+def test_running_snapshots_hold_the_watermark_back(node_id: int) -> None:
     cluster, leader = collected()
     put(cluster, leader, b"old")
-    reader = leader.manager.begin(2, Interrupts())
+    node = cluster.node(node_id)
+    reader = cluster.do(node.begin())
     reader.is_snapshot = True
-    assert leader.manager.statement_store(reader).read_payload(row_key(1)) == b"old"
+    assert cluster.do(node.read(reader, row_key(1))) == b"old"
     put(cluster, leader, b"new")
     cluster.pass_time(3 * TTL_SECONDS)
-    assert leader.manager.statement_store(reader).read_payload(row_key(1)) == b"old"
-    leader.manager.rollback(reader)
+    assert cluster.do(node.read(reader, row_key(1))) == b"old"
+    node.manager.rollback(reader)
     put(cluster, leader, b"newer")
     cluster.pass_time(3 * TTL_SECONDS)
     assert versions(leader) == 0
@@ -91,8 +95,8 @@ def test_collect_now_finishes_and_removes_old_versions() -> None:
     cluster, leader = collected()
     for number in range(4):
         put(cluster, leader, b"%d" % number)
-    collection = GarbageCollector(leader.manager, leader.clock, leader, 0)
-    cluster.pass_time(1)
+    collection = collector(leader, 0)
+    cluster.pass_time(REPLICATED_TTL_SECONDS_MIN + 1)
     task = Task(collection.collect_now())
     cluster.wait_for(lambda: task.done)
     assert task.outcome == "ok"
@@ -105,12 +109,10 @@ def test_collection_waits_for_a_disk_that_does_not_keep_up(is_vacuum: bool) -> N
     for number in range(4):
         put(cluster, leader, b"%d" % number)
     has_room = False
-    collection = GarbageCollector(
-        leader.manager, leader.clock, leader, 0, has_room=lambda: has_room
-    )
-    cluster.pass_time(1)
+    collection = collector(leader, 0, has_room=lambda: has_room)
+    cluster.pass_time(REPLICATED_TTL_SECONDS_MIN + 1)
     Task(collection.collect_now()) if is_vacuum else collection.schedule_rounds()
-    cluster.pass_time(2)
+    cluster.pass_time(REPLICATED_TTL_SECONDS_MIN / 2)
     assert versions(leader) == 3
     has_room = True
     cluster.pass_time(0.5)
@@ -120,7 +122,7 @@ def test_collection_waits_for_a_disk_that_does_not_keep_up(is_vacuum: bool) -> N
 def test_versions_go_after_seconds_while_space_is_short() -> None:
     cluster = SmallCluster()
     leader = cluster.elect(1)
-    collection = GarbageCollector(leader.manager, leader.clock, leader, 10 * TTL_SECONDS)
+    collection = collector(leader, 10 * TTL_SECONDS)
     collection.schedule_rounds()
     for number in range(3):
         put(cluster, leader, b"%d" % number)
@@ -140,18 +142,22 @@ def test_a_round_ends_with_the_engine() -> None:
     put(cluster, leader, b"1")
     put(cluster, leader, b"2")
 
-    def fail(position: bytes, limit: int) -> None:
-        del position, limit
+    positions = []
+
+    def fail(position: bytes, _limit: int) -> None:
+        positions.append(position)
         raise StorageError("the engine is closed")
 
     leader.manager.collect = fail
     cluster.pass_time(3 * TTL_SECONDS)
+    assert 1 < positions.count(b"\0") <= 3 * ROUNDS_PER_TTL
+    assert versions(leader) == 1
 
 
 def test_a_round_waits_for_a_long_commit_unless_space_is_short() -> None:
     cluster = SmallCluster()
     leader = cluster.elect(1)
-    collection = GarbageCollector(leader.manager, leader.clock, leader, TTL_SECONDS)
+    collection = collector(leader, TTL_SECONDS)
     collection.schedule_rounds()
     for number in range(3):
         put(cluster, leader, b"%d" % number)

@@ -1,4 +1,4 @@
-"""Taking over the data, serving it, and losing it (PROTOCOL rules 3, 4, 37, 39, 40, 43)."""
+"""Taking over as the metadata leader, serving, and losing the lead (PROTOCOL rules 3, 4, 37, 39, 40, 43)."""
 
 from __future__ import annotations
 
@@ -11,8 +11,7 @@ from cluster.metadata.command import CatalogFence, TimestampWindow
 from cluster.metadata.oracle import pack_timestamp
 from cluster.raft.config import RaftConfig
 from cluster.raft.message import ConfChange
-from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.kv.log_commands import FinishPrepared, PreparedRows, RowWrites, encode_log_command
+from nodedb.kv.log_commands import RowWrites
 from nodedb.runtime.waiter import Interrupts
 from nodedb.session.context.block import TransactionBlock
 from nodedb.session.variables.settings import Settings
@@ -24,21 +23,7 @@ HOUR_US = 3_600_000_000
 
 
 def put(node: Any, number: int, payload: bytes = b"row") -> Task:
-    """Commit a row by a transaction that waits for the window as sessions do."""
-    transaction = node.manager.begin(1, Interrupts())
-    transaction.buffer.put(row_key(number), payload, 0)
-
-    async def commit() -> int:
-        if node.manager.timestamps.is_ahead:
-            await node.manager.timestamps.ready(Interrupts())
-        return await node.manager.commit(transaction)
-
-    return Task(commit())
-
-
-def done(cluster: SmallCluster, task: Task) -> str:
-    cluster.wait_for(lambda: task.done)
-    return task.outcome
+    return Task(node.write({row_key(number): payload}))
 
 
 # Taking over
@@ -48,50 +33,36 @@ def test_single_bootstrap_node_takes_over() -> None:
     cluster = SmallCluster(1)
     node = cluster.server()
     assert node.leadership.leader_term == node.core(FIRST_DATA_GROUP).term
-    assert done(cluster, put(node, 1)) == "ok"
+    assert cluster.outcome(put(node, 1)) == "ok"
     assert not node.leadership.changed().done
 
 
-def test_the_fence_comes_first_then_what_was_prepared_then_the_term() -> None:
+def test_the_fence_comes_first_then_the_window_then_the_term() -> None:
     cluster = SmallCluster()
     old = cluster.elect(1)
-    prepared = PreparedRows(
-        7, (encode_log_command(RowWrites(0, 7, [(0, row_key(1), b"undecided")])),)
-    )
-    waiter = old.replicator.propose(FIRST_DATA_GROUP, encode_log_command(prepared), prepared)
-    cluster.wait_for(lambda: waiter.done)
-    cluster.wait_for(lambda: all(n.group.prepared for n in cluster.nodes.values()))
-    order: list[str] = []
-    for node in cluster.nodes.values():
-        node.leadership.on_begin.append(lambda n=node: order.append(f"term {n.node_id}"))
-        _spy(node, order)
+    cluster.pass_time(0.5)
+    steps = {node_id: _spy(cluster.node(node_id)) for node_id in (2, 3)}
     cluster.stop(old)
     new = cluster.elect_among(2, 3)
-    name = f"at {new.node_id}"
-    ours = [step for step in order if step.endswith((name, f"term {new.node_id}"))]
-    assert ours.index(f"fence {name}") < ours.index(f"finish 7 {name}")
-    assert ours.index(f"window {name}") < ours.index(f"term {new.node_id}")
-    assert ours.index(f"finish 7 {name}") < ours.index(f"term {new.node_id}")
-    assert not new.group.prepared
-    assert new.group.newest(row_key(1)) is None
+    assert steps[new.node_id][:3] == ["fence", "window", "term"]
 
 
-def _spy(node: Any, order: list[str]) -> None:
-    for group_id, machine in node.machines.items():
-        del group_id
-        apply = machine.apply
+def _spy(node: Any) -> list[str]:
+    """Return a list that gets the steps of a takeover, as they happen at a node."""
+    steps: list[str] = []
+    apply = node.metadata.apply
 
-        def spied(value: Any, index: int, apply: Any = apply) -> Any:
-            match value:
-                case CatalogFence():
-                    order.append(f"fence at {node.node_id}")
-                case TimestampWindow():
-                    order.append(f"window at {node.node_id}")
-                case FinishPrepared():
-                    order.append(f"finish {value.transaction_id} at {node.node_id}")
-            return apply(value, index)
+    def spied(value: Any, index: int) -> Any:
+        match value:
+            case CatalogFence():
+                steps.append("fence")
+            case TimestampWindow():
+                steps.append("window")
+        return apply(value, index)
 
-        machine.apply = spied
+    node.metadata.apply = spied
+    node.leadership.on_begin.append(lambda: steps.append("term"))
+    return steps
 
 
 def led_apart(cluster: SmallCluster) -> Any:
@@ -134,9 +105,8 @@ def test_metadata_leader_learns_the_leader_of_a_quiescent_data_group() -> None:
     node.replicator.propose_conf_change(FIRST_DATA_GROUP, ConfChange("demote", 2))
     cluster.wait_for(lambda: node.core(FIRST_DATA_GROUP).configuration.voters == (1, 3))
     cluster.wait_for(lambda: node.core(FIRST_DATA_GROUP).is_quiescent)
-    cluster.stop(other)
-    other.start()
-    cluster.wait_for(lambda: other.core(METADATA_GROUP).leader_id == 1)
+    cluster.pass_time(1)
+    other.core(FIRST_DATA_GROUP).leader_id = 0  # As after a start.
     node.replicator.transfer_leadership(METADATA_GROUP, 2)
     cluster.wait_for(lambda: other.core(METADATA_GROUP).is_leader)
     assert not other.core(FIRST_DATA_GROUP).leader_id
@@ -167,7 +137,7 @@ def test_a_take_over_that_the_disk_refuses_is_tried_again() -> None:
         if isinstance(value, CatalogFence) and fill[0] < 3:
             fill[0] += 1
             node.disk.quota = 0
-            propose(FIRST_DATA_GROUP, bytes([1]) * 70_000, PreparedRows(1, ()))
+            propose(FIRST_DATA_GROUP, bytes([1]) * 70_000, RowWrites(0, 1, []))
         return propose(group_id, payload, value)
 
     node.replicator.propose = full
@@ -183,36 +153,39 @@ def test_a_take_over_that_the_disk_refuses_is_tried_again() -> None:
 
 
 @pytest.mark.parametrize("group_id", [METADATA_GROUP, FIRST_DATA_GROUP])
-def test_the_term_ends_with_the_lead_of_either_group(group_id: int) -> None:
+def test_the_term_ends_with_the_lead_of_either_group_and_the_epoch_goes_on(group_id: int) -> None:
     cluster = SmallCluster()
     node = cluster.elect(1)
     for other in cluster.nodes.values():
         other.follows = False
     ended: list[int] = []
     node.leadership.on_end.append(lambda: ended.append(1))
-    idle = Interrupts()
-    transaction = node.manager.begin(1, idle)
+    transaction = cluster.do(node.begin())
     node.replicator.transfer_leadership(group_id, 2)
     cluster.wait_for(lambda: not node.core(group_id).is_leader)
     cluster.pass_time(0.05)
     assert ended == [1]
     assert node.leadership.leader_term == node.manager.leader_term == 0
-    assert idle.pending is not None
-    assert idle.pending.sqlstate == "40001"
-    task = Task(node.manager.commit(transaction, None))
-    assert done(cluster, task) == "40001"
+    assert transaction.interrupts.pending is None
+    for other in cluster.nodes.values():
+        other.follows = True
+    cluster.server()
+    cluster.do(node.lock(transaction, row_key(1)))
+    transaction.buffer.put(row_key(1), b"row", 0)
+    assert cluster.outcome(Task(node.commit(transaction))) == "ok"
 
 
-def test_transaction_begun_in_one_term_is_not_committed_in_the_next() -> None:
-    """Rule 3."""
+def test_transaction_that_locked_in_one_term_is_not_committed_in_the_next() -> None:
+    """Rule 3. The lead moves as after a failure, without the locks."""
     cluster = SmallCluster()
     node = cluster.elect(1)
-    transaction = node.manager.begin(1, Interrupts())
+    transaction = cluster.do(node.begin())
+    cluster.do(node.lock(transaction, row_key(1)))
     transaction.buffer.put(row_key(1), b"stale", 0)
     cluster.elect(2)
     assert cluster.elect(1) is node
-    task = Task(node.manager.commit(transaction))
-    assert done(cluster, task) == "40001"
+    task = Task(node.commit(transaction))
+    assert cluster.outcome(task) == "40001"
     assert node.group.newest(row_key(1)) is None
 
 
@@ -223,13 +196,13 @@ def test_a_frozen_leader_that_thaws_serves_nothing() -> None:
     assert old.leadership.may_serve
     old.freeze(5)
     new = cluster.elect_among(2, 3)
-    assert done(cluster, put(new, 1, b"new")) == "ok"
+    assert cluster.outcome(put(new, 1, b"new")) == "ok"
     assert old.leadership.leader_term
     assert not old.leadership.may_serve
     cluster.pass_time(6)
     assert not old.leadership.may_serve
     assert old.leadership.leader_term == 0
-    assert old.leadership.leader_address == f"node-{new.node_id}"
+    assert old.leadership.leader_address == old.address_of(new.node_id)
 
 
 def test_isolated_leader_stops_serving_within_its_lease() -> None:
@@ -275,7 +248,7 @@ def test_watcher_does_not_keep_groups_awake() -> None:
     watch()
     reads = node.replicator._read_number
     for number in range(20):
-        assert done(cluster, put(node, number)) == "ok"
+        assert cluster.outcome(put(node, number)) == "ok"
     assert len(changes) <= 3
     assert node.replicator._read_number <= reads + 2
     cluster.wait_for(lambda: all(core.is_quiescent for _, core in node.cores))
@@ -298,21 +271,6 @@ def test_leadership_waiter_is_never_completed_synchronously() -> None:
     cluster.wait_for(lambda: all(waiter.done for waiter in waiters), 3)
 
 
-def test_leadership_waiter_wakes_when_a_finishing_commit_is_done() -> None:
-    cluster = SmallCluster()
-    node = cluster.elect(1)
-    node.manager.finishing.add(1)
-    waiter = node.leadership.changed()
-    cluster.pass_time(0.5)
-    assert not node.leadership.may_serve
-    assert not waiter.done
-    node.manager.finishing.clear()
-    assert node.leadership.may_serve
-    other = node.leadership.changed()
-    cluster.wait_for(lambda: waiter.done, 1)
-    del other
-
-
 # The oracle
 
 
@@ -321,7 +279,7 @@ def test_a_new_oracle_starts_above_everything_whatever_the_clocks_say(step_us: i
     """Rules 39, 40: above the replicated window, and above every version."""
     cluster = SmallCluster()
     old = cluster.elect(1)
-    assert done(cluster, put(old, 1)) == "ok"
+    assert cluster.outcome(put(old, 1)) == "ok"
     given = old.manager.allocate_timestamp()
     window = old.metadata.timestamp_window
     cluster.pass_time(0.5)
@@ -333,7 +291,7 @@ def test_a_new_oracle_starts_above_everything_whatever_the_clocks_say(step_us: i
     assert first > given
     assert first >= window
     assert first > new.group.last_timestamp
-    assert done(cluster, put(new, 1, b"later")) == "ok"
+    assert cluster.outcome(put(new, 1, b"later")) == "ok"
     assert new.group.newest(row_key(1)) == b"later"
 
 
@@ -342,7 +300,7 @@ def test_a_clock_that_is_stepped_under_a_leader_loses_nothing() -> None:
     node = cluster.elect(1)
     for number, step_us in enumerate((0, HOUR_US, -HOUR_US, 0)):
         node.clock.step_us = step_us
-        assert done(cluster, put(node, 1, b"%d" % number)) == "ok"
+        assert cluster.outcome(put(node, 1, b"%d" % number)) == "ok"
         assert node.group.newest(row_key(1)) == b"%d" % number
     assert node.metadata.timestamp_window > pack_timestamp(1)
 
@@ -350,32 +308,38 @@ def test_a_clock_that_is_stepped_under_a_leader_loses_nothing() -> None:
 def test_commit_waiting_for_a_timestamp_window_fails_when_the_term_ends() -> None:
     cluster = SmallCluster()
     node = cluster.elect(1)
+    transaction = cluster.do(node.begin())
+    transaction.buffer.put(row_key(1), b"row", 0)
     cluster.pass_time(10)  # The window has lapsed: a commit has to raise it first.
     assert node.manager.timestamps.is_ahead
     cluster.isolate(1)
-    task = put(node, 1)
+    task = Task(node.commit(transaction))
     assert not task.done
     cluster.elect_among(2, 3)
-    cluster.pass_time(8)
-    assert task.outcome in ("40001", "40003")
+    assert cluster.outcome(task) in ("40001", "40003", "57P03")
     cluster.network.heal()
     assert cluster.elect(1) is node
-    assert done(cluster, put(node, 2)) == "ok"
+    assert cluster.outcome(put(node, 2)) == "ok"
+    assert node.group.newest(row_key(1)) is None
 
 
-def test_a_block_that_has_lost_its_locks_does_not_go_on_in_the_next_term() -> None:
+def test_a_block_that_has_lost_its_locks_does_not_go_on_in_the_next_epoch() -> None:
     """It may have locked a row to change it by what it read: others have changed it since."""
     cluster = SmallCluster()
     node = cluster.elect(1)
-    assert done(cluster, put(node, 1)) == "ok"
+    assert cluster.outcome(put(node, 1)) == "ok"
     settings = Settings({}, is_superuser=lambda: True)
     ids = IdAllocator(node.metadata.catalog)
     block = TransactionBlock(node.manager, node.metadata, ids, settings, 1, Interrupts())
     assert block.begin(0)
     locker = block.ensure_transaction(0)
-    assert node.manager.locks.try_acquire(locker, row_key(1), ROW_UPDATE)
-    cluster.elect(2)
-    cluster.elect(1)
+    cluster.do(node.manager.catch_up(Interrupts()))
+    cluster.do(node.lock(locker, row_key(1)))
+    cluster.isolate(1)
+    new = cluster.elect_among(2, 3)
+    cluster.wait_for(lambda: new.liveness.has_ended(locker.epoch), 60)
+    cluster.network.heal()
+    cluster.wait_for(lambda: node.serving.may_serve and node.manager.epoch > new.manager.epoch)
     assert not locker.held
     with pytest.raises(SerializationFailure):
         block.ensure_transaction(0)

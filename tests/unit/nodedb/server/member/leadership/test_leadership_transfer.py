@@ -9,14 +9,14 @@ import pytest
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.membership.fitness import IN_DOUBT, UNFIT, FitnessReport
 from cluster.metadata.command import Setting
-from cluster.raft.message import Configuration, Message, TimeoutNow
-from nodedb.runtime.waiter import Interrupts
+from cluster.raft.message import Message, TimeoutNow
 from nodedb.server.member.leadership.leadership_transfer import (
     STEP_SECONDS,
     TRANSACTIONS_SECONDS_MAX,
     LeadershipTransfers,
     avoids_leading,
 )
+from tests.lib.small_cluster import row_key
 from tests.unit.nodedb.server.member.placement.test_placing import ALL, Placed
 
 
@@ -24,15 +24,15 @@ class Yielders(Placed):
     """Nodes that also look whether others should lead."""
 
     def __init__(self) -> None:
-        super().__init__(initial=Configuration((1,), ()))
+        super().__init__()
         self.yieldings = {
             node.node_id: LeadershipTransfers(
                 node.replicator,
                 node.metadata,
                 node.manager,
-                self._is_live,
-                self.placings[node.node_id].transfer,
-                self.placings[node.node_id].directory.fitness,
+                node.is_live,
+                node.placing.hand_over,
+                node.directory.fitness,
             )
             for node in self.nodes.values()
         }
@@ -42,7 +42,7 @@ class Yielders(Placed):
     def _look(self, node_id: int) -> None:
         told = self.yieldings[node_id].step()
         if told is not None:
-            self.order(told)
+            self.newest_leader(METADATA_GROUP).leadership.propose(told)
         self.time.later(STEP_SECONDS, lambda: self._look(node_id))
 
     def leads(self, node_id: int) -> tuple[bool, bool]:
@@ -52,10 +52,7 @@ class Yielders(Placed):
 
 @pytest.fixture
 def cluster() -> Yielders:
-    made = Yielders()
-    made.wait_for(lambda: made.node(1).leadership.may_serve)
-    made.join(1)
-    return made
+    return Yielders()
 
 
 def grow(cluster: Yielders) -> None:
@@ -96,23 +93,27 @@ def test_last_eligible_node_leads_even_after_it_is_told_not_to(cluster: Yielders
     assert cluster.leads(3) == (True, True)
 
 
-def test_transactions_are_waited_for_and_not_for_ever(cluster: Yielders) -> None:
+def test_an_open_transaction_keeps_its_lock_and_does_not_hold_up_the_transfer(
+    cluster: Yielders,
+) -> None:
     grow(cluster)
-    manager = cluster.node(1).manager
-    transaction = manager.begin(1, Interrupts())
-    assert manager.locks.try_acquire(transaction, b"row", 1)
+    node = cluster.node(1)
+    transaction = cluster.do(node.begin())
+    cluster.do(node.lock(transaction, row_key(1)))
     cluster.yieldings[1].say("its disk is nearly full")
-    cluster.pass_time(TRANSACTIONS_SECONDS_MAX - 1)
-    assert cluster.leads(1) == (True, True)
-    cluster.wait_for(lambda: cluster.leads(1) == (False, False), 5)
+    cluster.wait_for(lambda: cluster.leads(1) == (False, False), TRANSACTIONS_SECONDS_MAX / 2)
+    transaction.buffer.put(row_key(1), b"row", 0)
+    cluster.do(node.commit(transaction))
+    assert cluster.server().group.newest(row_key(1)) == b"row"
 
 
 def test_an_unfit_node_passes_over_a_voter_in_doubt_and_does_not_wait_long(
     cluster: Yielders,
 ) -> None:
     grow(cluster)
-    manager, board = cluster.node(1).manager, cluster.placings[1].directory.fitness
-    assert manager.locks.try_acquire(manager.begin(1, Interrupts()), b"row", 1)
+    node = cluster.node(1)
+    board = node.directory.fitness
+    cluster.do(node.lock(cluster.do(node.begin()), row_key(1)))
     for node_id, disk in ((1, UNFIT), (2, IN_DOUBT), (3, IN_DOUBT)):
         board.take(FitnessReport(node_id, disk), 0)
     cluster.pass_time(5)

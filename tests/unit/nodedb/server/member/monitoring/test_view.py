@@ -12,10 +12,6 @@ from msgspec.structs import replace
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.membership.message import JoinRequest
 from cluster.metadata.command import (
-    Batch,
-    GroupReplicas,
-    NodeJoin,
-    SetGroups,
     Setting,
     encode_command,
 )
@@ -61,19 +57,7 @@ def health(address: str, node_id: int, failures: int = 0, error: str = "") -> An
 @pytest.fixture
 def cluster() -> SmallCluster:
     made = SmallCluster(config=RaftConfig(quiesce_after_seconds=1.0))
-    leader = made.elect(1)
-    joins = tuple(
-        NodeJoin(n, f"s{n}", f"n{n}:9400", "", "", (), "voter", 1, b"", 1) for n in (1, 2, 3)
-    )
-    groups = SetGroups(
-        (GroupReplicas(METADATA_GROUP, (1, 2, 3)), GroupReplicas(FIRST_DATA_GROUP, (1, 2, 3)))
-    )
-    command = Batch((*joins, groups))
-    waiter = leader.replicator.propose(METADATA_GROUP, encode_command(command), command)
-    made.wait_for(lambda: waiter.done)
-    assert waiter.error is None
-    assert leader.metadata.refusal(waiter.value) == ""
-    made.wait_for(lambda: len(made.node(2).metadata.cluster.nodes) == 3)
+    made.elect(1)
     return made
 
 
@@ -116,9 +100,6 @@ def test_liveness_is_not_behind_what_the_transport_knows(cluster: SmallCluster) 
 
 def test_a_node_is_draining_until_it_has_left_or_comes_back(cluster: SmallCluster) -> None:
     view = view_of(cluster.node(1), Peers())
-    nodes = cluster.node(1).metadata.cluster.nodes
-    for number, record in nodes.items():
-        nodes[number] = replace(record, state="active")
     view.leaving[2] = 1
     view.leaving[3] = 0  # An earlier run of it.
     assert [node.state for node in view.nodes()] == ["active", "draining", "active"]

@@ -23,7 +23,7 @@ from nodedb.storage.snapshot_format import CHUNK_BYTES_MIN
 from nodedb.storage.snapshot_receive import SnapshotInbox
 from nodedb.storage.snapshot_source import SnapshotSources
 from tests.lib.memory_transport import MemoryNetwork, MemoryTransport
-from tests.lib.small_cluster import SmallCluster
+from tests.lib.raft_cluster import RaftCluster
 from tests.unit.nodedb.kv.replication.test_replicated import propose, value
 
 if TYPE_CHECKING:
@@ -80,9 +80,9 @@ class Side:
 
 
 @pytest.fixture
-def cluster() -> Iterator[SmallCluster]:
+def cluster() -> Iterator[RaftCluster]:
     """Node 1 leads and has compacted its log; node 3 has nothing, and hears nothing of Raft."""
-    made = SmallCluster(kept_entries=2)
+    made = RaftCluster(kept_entries=2)
     leader = made.elect(1)
     made.stop(made.node(3))
     for number in range(ROWS):
@@ -105,7 +105,7 @@ def cluster() -> Iterator[SmallCluster]:
     assert None not in rows[0]
 
 
-def sides(cluster: SmallCluster, path: Path) -> tuple[MemoryNetwork, Side, Side]:
+def sides(cluster: RaftCluster, path: Path) -> tuple[MemoryNetwork, Side, Side]:
     loop = asyncio.get_running_loop()
 
     def run(coroutine: Any, on_finish: Any) -> None:
@@ -125,12 +125,12 @@ async def until(condition: Any) -> None:
             await asyncio.sleep(0.001)
 
 
-def installed(cluster: SmallCluster) -> bool:
+def installed(cluster: RaftCluster) -> bool:
     follower = cluster.node(3)
     return all(value(follower, n) is not None for n in range(ROWS))
 
 
-def test_a_snapshot_goes_over_whole(cluster: SmallCluster, tmp_path: Path) -> None:
+def test_a_snapshot_goes_over_whole(cluster: RaftCluster, tmp_path: Path) -> None:
     async def run() -> None:
         _, one, three = sides(cluster, tmp_path)
         one.transfers.start(GROUP, 3)
@@ -154,7 +154,7 @@ def test_a_snapshot_goes_over_whole(cluster: SmallCluster, tmp_path: Path) -> No
     asyncio.run(run())
 
 
-def test_a_cut_transfer_goes_on_where_it_stopped(cluster: SmallCluster, tmp_path: Path) -> None:
+def test_a_cut_transfer_goes_on_where_it_stopped(cluster: RaftCluster, tmp_path: Path) -> None:
     async def run() -> None:
         network, one, three = sides(cluster, tmp_path)
         one.transfers.start(GROUP, 3)
@@ -178,7 +178,7 @@ def test_a_cut_transfer_goes_on_where_it_stopped(cluster: SmallCluster, tmp_path
 
 
 def test_a_receiver_that_restarts_goes_on_from_its_file(
-    cluster: SmallCluster, tmp_path: Path
+    cluster: RaftCluster, tmp_path: Path
 ) -> None:
     async def run() -> None:
         network, one, three = sides(cluster, tmp_path)
@@ -200,7 +200,7 @@ def test_a_receiver_that_restarts_goes_on_from_its_file(
     asyncio.run(run())
 
 
-def test_leader_refuses_an_offered_snapshot(cluster: SmallCluster, tmp_path: Path, caplog) -> None:
+def test_leader_refuses_an_offered_snapshot(cluster: RaftCluster, tmp_path: Path, caplog) -> None:
     async def run() -> None:
         _, one, three = sides(cluster, tmp_path)
         three.transfers.start(GROUP, 1)
@@ -217,7 +217,7 @@ def test_leader_refuses_an_offered_snapshot(cluster: SmallCluster, tmp_path: Pat
 
 
 def test_garbage_in_place_of_an_offer_or_a_chunk_is_refused(
-    cluster: SmallCluster, tmp_path: Path
+    cluster: RaftCluster, tmp_path: Path
 ) -> None:
     async def run() -> None:
         _, one, three = sides(cluster, tmp_path)
@@ -246,7 +246,7 @@ def test_garbage_in_place_of_an_offer_or_a_chunk_is_refused(
     asyncio.run(run())
 
 
-def test_one_install_at_a_time(cluster: SmallCluster, tmp_path: Path) -> None:
+def test_one_install_at_a_time(cluster: RaftCluster, tmp_path: Path) -> None:
     """A second transfer of the same snapshot must not end the first one's install."""
 
     async def run() -> None:
@@ -266,7 +266,7 @@ def test_one_install_at_a_time(cluster: SmallCluster, tmp_path: Path) -> None:
     asyncio.run(run())
 
 
-def test_a_snapshot_that_is_not_read_is_closed(cluster: SmallCluster, tmp_path: Path) -> None:
+def test_a_snapshot_that_is_not_read_is_closed(cluster: RaftCluster, tmp_path: Path) -> None:
     async def run() -> None:
         _, one, _ = sides(cluster, tmp_path)
         one.transfers.start(GROUP, 3)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from functools import partial
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Any
 
@@ -13,93 +14,43 @@ from cluster.follower_read.message import decode_message, encode_message
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.raft.config import RaftConfig
 from cluster.transport.methods import CLOSED_TIMESTAMPS
-from nodedb.kv.leader.host import NewestTimestamp
-from nodedb.runtime.waiter import Interrupts
 from nodedb.server.member.reads import follower_reads
-from nodedb.server.member.reads.follower_reads import FollowerReads
-from nodedb.txn.groups.local_groups import LocalGroups
-from nodedb.txn.groups.routing import Routing
 from tests.lib.small_cluster import SmallCluster, Task, row_key
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from nodedb.server.member.reads.follower_reads import FollowerReads
 
 KEYS = 6
 
 
 class Wires:
-    """One-way messages between the members, late by some milliseconds, and lost where cut."""
+    """Counts the members' messages about closed timestamps, and has some of them leave late."""
 
     def __init__(self, cluster: SmallCluster, random: random.Random) -> None:
-        self.cluster = cluster
         self.random = random
-        self.handlers: dict[int, Callable[[Any, bytes], None]] = {}
         self.sent = 0
+        self.handlers = {
+            n: m.transport.handlers[CLOSED_TIMESTAMPS] for n, m in cluster.nodes.items()
+        }
+        for node in cluster.nodes.values():
+            node.transport.send = partial(self._send, node, node.transport.send)
 
-    def of(self, node_id: int) -> Any:
-        def send(address: str, kind: int, payload: bytes) -> bool:
-            assert kind == CLOSED_TIMESTAMPS
-            recipient = int(address.removeprefix("node-"))
-            self.sent += 1
-            if (node_id, recipient) not in self.cluster.network.cut:
-                peer = SimpleNamespace(node_id=node_id, address=f"node-{node_id}")
-                handler = self.handlers[recipient]
-                delay = self.random.choice((0.0, 0.0001, 0.02))
-                node = self.cluster.node(recipient)
-                node.later(delay, lambda: handler(peer, payload))
-            return True
-
-        return SimpleNamespace(
-            send=send, on_message=lambda _, handler: self.handlers.update({node_id: handler})
-        )
+    def _send(self, node: Any, send: Any, address: str, kind: int, payload: bytes) -> None:
+        if kind != CLOSED_TIMESTAMPS:
+            send(address, kind, payload)
+            return
+        self.sent += 1
+        node.later(self.random.choice((0.0, 0.0001, 0.02)), partial(send, address, kind, payload))
 
 
 def attach(cluster: SmallCluster, seed: int = 1) -> tuple[Wires, dict[int, FollowerReads]]:
-    """Give each member its part in closed timestamps."""
-    wires = Wires(cluster, random.Random(seed))
-    return wires, {node_id: attach_one(cluster, wires, node_id) for node_id in cluster.nodes}
-
-
-def attach_one(cluster: SmallCluster, wires: Wires, node_id: int) -> FollowerReads:
-    node = cluster.node(node_id)
-    part = FollowerReads(
-        node.replicator,
-        node.manager,
-        node.metadata,
-        node.leadership,
-        wires.of(node_id),
-        node,
-        lambda peer: f"node-{peer}",
-    )
-    newest = NewestTimestamp()
-    part.router = SimpleNamespace(
-        routing=Routing(node.metadata),
-        local=LocalGroups(newest, closed=lambda _: 0),
-        coordinator=SimpleNamespace(newest=newest),
-        decisions=SimpleNamespace(is_changing=False),
-    )
-    part.attach()
-    on_cycle = node.leadership.on_cycle
-
-    def turn() -> None:
-        on_cycle()
-        part.on_cycle()
-
-    node.leadership.on_cycle = turn
-    return part
+    """Return the wires, and each member's part in closed timestamps."""
+    parts = {node_id: node.follower_reads for node_id, node in cluster.nodes.items()}
+    return Wires(cluster, random.Random(seed)), parts
 
 
 def put(node: Any, number: int, payload: bytes) -> Task:
-    transaction = node.manager.begin(1, Interrupts())
-    transaction.buffer.put(row_key(number), payload, 0)
-    transaction.buffer.put(row_key(number + KEYS), payload, 0)
-
-    async def commit() -> int:
-        if node.manager.timestamps.is_ahead:
-            await node.manager.timestamps.ready(Interrupts())
-        return await node.manager.commit(transaction)
-
-    return Task(commit())
+    return Task(node.write({row_key(number): payload, row_key(number + KEYS): payload}))
 
 
 def rows(node: Any, timestamp: int) -> list[bytes | None]:
@@ -109,6 +60,7 @@ def rows(node: Any, timestamp: int) -> list[bytes | None]:
 def test_no_messages_are_sent_without_stale_reads() -> None:
     cluster = SmallCluster()
     cluster.elect(1)
+    cluster.pass_time(3 * follower_reads.KEEP_UP_SECONDS)  # The last entry has to be closed once.
     wires, parts = attach(cluster)
     cluster.pass_time(20)
     assert wires.sent == 0
@@ -120,7 +72,7 @@ def test_idle_group_stays_fresh_during_stale_reads_and_quiesces_afterwards() -> 
     cluster = SmallCluster()
     leader = cluster.elect(1)
     wires, parts = attach(cluster)
-    assert put(leader, 1, b"a")
+    assert cluster.outcome(put(leader, 1, b"a")) == "ok"
     cluster.pass_time(12)
     reader = parts[2]
     reader.want()
@@ -162,9 +114,9 @@ def test_a_deposed_leader_closes_nothing() -> None:
     cluster.isolate(1)
     cluster.pass_time(1.0)  # Longer than the lease, shorter than it takes to step down.
     assert cluster.node(1).core(FIRST_DATA_GROUP).is_leader
-    wires.cluster.network.cut.clear()
+    cluster.network.cut.clear()
     answered = parts[1].answer_count
-    peer = SimpleNamespace(node_id=2, address="node-2")
+    peer = SimpleNamespace(node_id=2, address="2")
     wires.handlers[1](peer, encode_message(Ask(2, 1)))
     assert parts[1].answer_count == answered
 
@@ -179,7 +131,10 @@ def test_a_commit_that_is_numbered_and_not_in_the_log_holds_the_timestamp_back()
     told: list[Closed] = []
     parts[1]._transport.send = lambda _, __, payload: told.append(decode_message(payload))
     for number in range(3):
-        task = put(leader, number, b"x")
+        transaction = cluster.do(leader.begin())
+        transaction.buffer.put(row_key(number), b"x", 0)
+        task = Task(leader.commit(transaction))
+        assert list(leader.replicator.in_flight(FIRST_DATA_GROUP))
         wires.handlers[1](SimpleNamespace(node_id=2), encode_message(Ask(2, 1_000 + number)))
         cluster.wait_for(lambda task=task: task.done)
         (answer,) = told
@@ -205,12 +160,12 @@ def test_a_read_at_a_closed_timestamp_is_what_the_log_has_there(
     last = dict.fromkeys(parts, 0)
     tasks: list[Task] = []
     for step in range(400):
-        for node in cluster.nodes.values():
-            if node.leadership.may_serve:
-                tasks += [
-                    put(node, chance.randrange(KEYS), b"%d" % (3 * step + i))
-                    for i in range(chance.randrange(4))
-                ]
+        tasks += [
+            put(
+                cluster.node(chance.randrange(1, 4)), chance.randrange(KEYS), b"%d" % (3 * step + i)
+            )
+            for i in range(chance.randrange(4))
+        ]
         cluster.pass_time(chance.uniform(0.0001, 0.01))
         if chance.random() < 0.01:
             cluster.elect(chance.randrange(1, 4))
