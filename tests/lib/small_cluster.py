@@ -33,7 +33,6 @@ from nodedb.server.member.member import LIVENESS_SECONDS
 from nodedb.server.member.placement.placing import ReplicaPlacer
 from nodedb.server.member.reads.follower_reads import KEEP_UP_SECONDS, FollowerReads
 from nodedb.server.member.transactions.global_locks import GlobalLockWiring
-from nodedb.server.node.coordination import CoordinationChoice
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.snapshots.mvcc_gc import Horizon
 from tests.lib.raft_cluster import Killed, RaftCluster, RaftMember
@@ -129,7 +128,7 @@ class Member(RaftMember):
         self.join_sessions()
         self.horizon = Horizon()
         self.horizon.follow(liveness)
-        CoordinationChoice(self, self.groups, manager, metadata).start()
+        self.groups.start()
         reads.attach()
         self.repeat("liveness", LIVENESS_SECONDS, partial(liveness.tick, self.is_live))
         self.repeat("closed timestamps", KEEP_UP_SECONDS, reads.keep_up)

@@ -200,7 +200,7 @@ def test_no_statement_sees_the_table_without_its_rows_or_the_reverse(node_id: in
         is_between |= facts(node)[0] and not facts(leader)[1]
         looks.append(Task(look()))
         cluster.pass_time(STEP_SECONDS)
-    assert facts(leader) == (True, True, 0)
+    assert (task.outcome, facts(leader)) == ("ok", (True, True, 0))
     assert is_between, "too coarse"
     assert {cluster.outcome(each) for each in looks} == {"ok"}
     assert all(before <= rows <= after for before, rows, after in (each.value for each in looks))
