@@ -180,17 +180,17 @@ def test_a_replica_that_was_away_gets_the_journal_by_the_log_or_a_snapshot(
 def test_a_long_commit_is_noted_once_by_a_replica_that_dies_amid_it() -> None:
     cluster = FeedCluster()
     node, note = cluster.node(3), []
-    run_slices = node.group._run_slices
+    apply_parts = node.group._apply_parts
 
     def dying(*arguments: Any) -> Any:
-        for byte_count in run_slices(*arguments):
+        for byte_count in apply_parts(*arguments):
             yield byte_count
             node.replicator.commit()
             node.replicator.commit()
             note.append(node.group.journal.byte_count)
             raise Killed
 
-    node.group._run_slices = dying
+    node.group._apply_parts = dying
     cluster.insert(*range(9000))
     cluster.wait_for(lambda: not node.is_running)
     cluster.restart(3)

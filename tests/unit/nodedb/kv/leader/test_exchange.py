@@ -27,7 +27,7 @@ class End:
         self.heard: list[tuple[bytes, r.Answer | None]] = []
         self.due: list[Exchange] = []
         self.newest = NewestTimestamp()
-        costs = ReadCosts(ReadCounts(), lambda: True)
+        costs = ReadCosts(ReadCounts())
         self.exchange = kind(self, self.newest, self._answer, self.due.append, costs)
 
     def send_duplex(self, payload: bytes) -> None:

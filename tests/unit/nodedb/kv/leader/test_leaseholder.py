@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from cluster.ids import FIRST_DATA_GROUP
 from nodedb.kv.keys import vshard_of
-from nodedb.kv.leader.holders import SILENCE_SECONDS
+from nodedb.kv.leader.holders import UNWANTED_SILENCE_SECONDS
 from nodedb.kv.leader.state import SETTLE_SECONDS, WAIT_SECONDS_MAX
 from nodedb.kv.locks.table import ROW_KEY_SHARE, ROW_SHARE_LOCK, ROW_UPDATE
 from nodedb.kv.requests import request as r
@@ -28,7 +28,10 @@ def test_a_weakened_lock_excludes_only_what_its_remaining_mode_does() -> None:
     lock_lease = leader.lock(name, mode=ROW_SHARE_LOCK).lock_lease
     leader.lock(name, lock_lease=lock_lease)
     assert leader.lock(leader.begin(), mode=ROW_KEY_SHARE).versions == [None]
-    assert leader.ask(r.Unlock(name, lock_lease, (), ((KEY, ROW_SHARE_LOCK),))) == r.Done()
+    assert (
+        leader.ask(r.Unlock(name, lock_lease, (), ((KEY, ROW_SHARE_LOCK),), last_number=2))
+        == r.Done()
+    )
     assert leader.lock(leader.begin()).versions == [None]
     assert leader.lock(leader.begin(), mode=ROW_KEY_SHARE).versions == [(0, None)]
 
@@ -46,10 +49,12 @@ def test_a_repeated_commit_is_answered_from_its_record() -> None:
 
 def test_locks_retaken_by_a_late_request_do_not_revive_the_lock_lease() -> None:
     leader = Leader()
-    name, other = leader.begin(), leader.begin()
+    name = leader.begin()
     lock_lease = leader.lock(name).lock_lease
-    leader.node.timers.advance(SILENCE_SECONDS + 1)
-    leader.leaseholder.tick()
+    for _ in range(int(UNWANTED_SILENCE_SECONDS) + 2):
+        leader.node.timers.advance(1)
+        leader.leaseholder.tick()
+    other = leader.begin()
     assert leader.ask(leader.commit(other, leader.lock(other).lock_lease)).outcome
 
     assert leader.lock(name).lock_lease != lock_lease  # The first request, once more.
@@ -67,7 +72,8 @@ def test_commit_validated_in_one_term_is_not_proposed_in_another() -> None:
     leader.held_back = None
     held_back.set_result(None)
     leader.node.timers.run()
-    assert reason(answers[0]) == r.LOCK_LEASE_OVER
+    assert reason(answers[0]) == r.NOT_SERVED
+    assert reason(leader.ask(request)) == r.LOCK_LEASE_OVER
     assert leader.node.group.newest(KEY) is None
 
 
@@ -86,7 +92,6 @@ def test_a_prepared_transaction_keeps_its_locks_under_the_next_leader() -> None:
         assert not answers
         leader.node.timers.advance(WAIT_SECONDS_MAX + 1)
         assert reason(answers[0]) == r.NOT_SERVED
-        assert answers[0].blockers == (name,)
     leader.ask(r.Finish(name, leader.begin()))
     assert leader.node.group.newest(KEY) == b"new"
     assert leader.lock(other, OTHER).versions == [(0, None)]
@@ -146,7 +151,7 @@ def test_a_commit_without_locks_must_have_begun_under_this_leader() -> None:
     leader = Leader()
     late = leader.commit(leader.begin(), 0)
     leader.leaseholder.tick()
-    assert reason(leader.ask(late)) == r.LOCK_LEASE_OVER
+    assert reason(leader.ask(late)) == r.BEFORE_TERM
     name = leader.begin()
     assert leader.ask(leader.commit(name, 0)).outcome > name
 

@@ -14,7 +14,7 @@ import pytest
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.command import CatalogChangeAt, EndEpoch
 from nodedb.kv.group import APPLY_SLICE_ROWS
-from nodedb.kv.log_commands import Outcome, RowWrites
+from nodedb.kv.log_commands import CommitSteps, RowWrites
 from nodedb.kv.metadata.changed import ChangeTimes
 from nodedb.txn.commit.ordered_changes import FINISHED_MAX
 from nodedb.txn.groups.coordinator import Coordinator
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 TABLE = 20_000
 FEW = 3
-STEP_SECONDS = 0.0003
+STEP_SECONDS = 0.00025
 STEP_COUNT = 60
 """A commit at the leader takes fewer steps of that length."""
 AT_LEADER_AND_FOLLOWER = pytest.mark.parametrize("node_id", [1, 2], ids=["leader", "follower"])
@@ -116,7 +116,9 @@ def assert_all_or_nothing(node: Any) -> None:
 
 def started() -> tuple[SmallCluster, Any]:
     cluster = SmallCluster()
-    return cluster, cluster.elect(1)
+    leader = cluster.elect(1)
+    cluster.pass_time(1)
+    return cluster, leader
 
 
 def before_proposal(node: Any, kind: type, action: Callable[[Any], object]) -> None:
@@ -243,7 +245,6 @@ PLACES_MAX = 200
 def passings() -> int:
     """Count the places that the leader passes from the prepare until the rows are there."""
     cluster, leader = started()
-    cluster.pass_time(1)
     count = [0]
 
     def watch(_: object) -> None:
@@ -261,7 +262,6 @@ def test_a_leader_that_dies_anywhere_leaves_all_or_nothing() -> None:
     committed = set()
     for nth in range(1, passings() + 1):
         cluster, leader = started()
-        cluster.pass_time(1)
         task = begin(leader)
         leader.die_at(nth)
         cluster.wait_for(lambda n=leader, t=task: not n.is_running or (t.done and facts(n)[1]))
@@ -277,7 +277,6 @@ def test_a_leader_that_dies_anywhere_leaves_all_or_nothing() -> None:
 def test_a_leader_that_is_cut_off_anywhere_leaves_all_or_nothing(steps: int) -> None:
     """And what its client hears, if it hears anything, is true."""
     cluster, leader = started()
-    cluster.pass_time(1)
     task = begin(leader)
     cluster.pass_time(steps * STEP_SECONDS)
     cluster.isolate(1)
@@ -290,7 +289,6 @@ def test_a_leader_that_is_cut_off_anywhere_leaves_all_or_nothing(steps: int) -> 
 @pytest.mark.parametrize("steps", range(0, 40, 4))
 def test_the_lead_of_either_group_is_lost_on_the_way(group_id: int, steps: int) -> None:
     cluster, leader = started()
-    cluster.pass_time(1)
     task = begin(leader)
     cluster.pass_time(steps * STEP_SECONDS)
     leader.replicator.transfer_leadership(group_id, 2)
@@ -301,7 +299,6 @@ def test_the_lead_of_either_group_is_lost_on_the_way(group_id: int, steps: int) 
 def test_a_transfer_that_comes_to_nothing_does_not_lose_the_decided_rows() -> None:
     """The finish is refused while the transfer lasts; the term goes on, and so does the finish."""
     cluster, leader = started()
-    cluster.pass_time(1)
     cluster.isolate(2)
     task = begin(leader)
     cluster.wait_for(lambda: facts(leader)[0] or task.done)
@@ -353,7 +350,6 @@ def test_a_node_serves_again_whose_epoch_has_ended_amid_a_commit(wave: int) -> N
 def test_a_disk_that_is_full_in_between(wave: int) -> None:
     """Decided rows wait for space; others are refused."""
     cluster, leader = started()
-    cluster.pass_time(1)
     fill_to_the_brim(cluster, leader)
     leader.disk.quota = 1 << 30
     task = begin(leader, row_count=FEW)
@@ -377,7 +373,6 @@ def fill_to_the_brim(cluster: SmallCluster, leader: Any) -> None:
 
 def test_decided_rows_that_a_full_disk_refuses_appear_later() -> None:
     cluster, leader = started()
-    cluster.pass_time(1)
     filler: list[Any] = []
 
     def fill(_: object) -> None:
@@ -386,7 +381,7 @@ def test_decided_rows_that_a_full_disk_refuses_appear_later() -> None:
         payload = bytes([1]) * SEGMENT_BYTES
         filler.append(leader.replicator.propose(FIRST_DATA_GROUP, payload, RowWrites(0, 1, [])))
 
-    before_proposal(leader, Outcome, fill)
+    before_proposal(leader, CatalogChangeAt, lambda _: before_proposal(leader, CommitSteps, fill))
     task = begin(leader)
     cluster.wait_for(lambda: filler and filler[0].done, step_seconds=STEP_SECONDS)
     assert filler[0].error.sqlstate == "53100"
@@ -420,7 +415,6 @@ def test_a_serializable_reader_notices_rows_that_came_with_a_table() -> None:
 def test_write_skew_with_a_concurrent_catalog_commit_is_refused(steps: int) -> None:
     """Each has read what the other writes: at most one of them commits on the old state."""
     cluster, leader = started()
-    cluster.pass_time(1)
     first, second = (cluster.do(leader.begin()) for _ in range(2))
     for transaction, reads, writes in ((first, 50, 0), (second, 0, 50)):
         transaction.is_snapshot = transaction.is_validated = True

@@ -18,7 +18,7 @@ from tests.lib.small_cluster import SmallCluster, Task, row_key
 
 ROWS = 120
 CHUNK_ROWS = 20
-STEP_SECONDS = 0.001
+STEP_SECONDS = 0.0006
 
 
 @pytest.fixture(autouse=True)

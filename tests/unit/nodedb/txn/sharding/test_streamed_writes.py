@@ -34,7 +34,7 @@ class Groups:
         assert now(stream.measure(lambda: None)) == {0, 1}
         stream.route(0)
         participants = Participants(self, 7, Level.READ_COMMITTED, self)
-        participants.take_long(stream, stream.needed, 17)
+        participants.take_long(stream, stream.needed)
         self.commit = TwoPhaseCommit(participants)
 
     async def pause(self, _seconds: float = 0.0) -> None:
