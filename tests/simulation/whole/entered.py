@@ -18,7 +18,6 @@ PARTS = {
     "fills": ("derived/fill/*.py",),
     "repairs": ("**/*repair*.py", "**/rejoin*.py"),
     "subscriptions": ("server/subscriptions/*.py",),
-    "older clusters": ("server/older_clusters/**/*.py",),
 }
 _LIST = ROOT / "entered"
 
@@ -57,10 +56,6 @@ def _functions(code: CodeType) -> Iterator[tuple[str, str]]:
 def _defined(part: str) -> set[tuple[str, str]]:
     paths = {path for pattern in PARTS[part] for path in PACKAGE.glob(pattern)}
     return {f for path in paths for f in _functions(compile(path.read_text(), path, "exec"))}
-
-
-def of_older_clusters(entered: set[tuple[str, str]]) -> set[tuple[str, str]]:
-    return entered and entered & _defined("older clusters")
 
 
 def describe(entered: set[tuple[str, str]]) -> Iterator[str]:

@@ -102,7 +102,6 @@ def draw_plan(seed: int, theme: str = "mixed") -> Plan:
             nodes=max(plan.nodes, 3),
             seconds=SECONDS / 2,
             workloads=(theme,),
-            origin="default" if ORIGINS[plan.origin].workloads else plan.origin,
             reads="replica" if theme == "fresh-reads" else plan.reads,
         )
     planned = ("drain", *chance.choice(((), (), ("join", "decommission"))))
@@ -114,7 +113,7 @@ def draw_plan(seed: int, theme: str = "mixed") -> Plan:
         workloads=("workers", *chance.sample(BESIDE_WORKERS, chance.randint(0, 1))),
         faults=planned if theme == "planned" else planned + 3 * ("broken_handover",),
         operations=("transfer", *plan.operations),
-        origin="default" if ORIGINS[plan.origin].version else plan.origin,
+        origin="default" if ORIGINS[plan.origin].is_raised else plan.origin,
     )
 
 
@@ -131,7 +130,7 @@ def _draw_mixed(seed: int) -> Plan:
         seed,
         nodes,
         seconds=SECONDS if seed % LONG_EVERY else LONG_SECONDS,
-        workloads=some(ORIGINS[origin].workloads or MIXED_WORKLOADS, chance.randint(2, 5)),
+        workloads=some(MIXED_WORKLOADS, chance.randint(2, 5)),
         faults=some(FAULTS, chance.randint(1, 4)),
         operations=some(MIXED_OPERATIONS, chance.randint(1, 4)),
         origin=origin,

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.simulation.whole.entered import of_older_clusters
+from tests.simulation.whole import entered
 from tests.simulation.whole.plan import Plan, draw_plan
 from tests.simulation.whole.run import run_plan
 
@@ -47,20 +47,17 @@ def test_a_seed_gives_the_same_trace_twice() -> None:
     assert run_plan(plan, twice=True).counts["power_loss"] > 0
 
 
-@pytest.mark.parametrize(
-    ("origin", "is_older"),
-    [
-        ("default", False),
-        ("one-group", False),
-        ("single-group", True),
-        pytest.param("central", True, marks=pytest.mark.slow),
-    ],
-)
-def test_only_an_older_cluster_enters_the_code_for_older_clusters(origin, is_older) -> None:
-    plan = Plan(1, 3, 1.5, ("bank",), ("kill",), (), origin=origin)
-    report = run_plan(plan, functions=True)
-    assert bool(of_older_clusters(report.functions)) == is_older
-    assert report.counts["upgrade"] == is_older
+@pytest.mark.parametrize("origin", ["raised", "raised-one-group"])
+def test_the_version_is_raised_amid_the_load(origin) -> None:
+    counts = run_plan(Plan(1, 3, 1.5, ("bank",), ("kill",), (), origin=origin)).counts
+    assert counts["upgrade"] == 1
+    assert counts["ok"] > 0
+
+
+def test_a_run_counts_the_functions_that_its_nodes_enter() -> None:
+    report = run_plan(Plan(1, 1, 0.5, ("bank",), (), ()), functions=True)
+    shares = dict(line.split(": ") for line in entered.describe(report.functions))
+    assert not shares["txn"].startswith("0 of")
 
 
 def test_the_command_names_what_the_seed_has_not_drawn() -> None:

@@ -5,7 +5,6 @@ from collections import Counter
 from dataclasses import dataclass
 from functools import partial
 
-from cluster import features
 from cluster.transport.config import WIRE_VERSION
 from tests.histories.clients import Client
 from tests.simulation.whole import checks, entered, readers, rotting
@@ -15,7 +14,7 @@ from tests.simulation.whole.cluster import AT_LEADERS, Cluster
 from tests.simulation.whole.faults import FAULTS
 from tests.simulation.whole.miniatures import shrink
 from tests.simulation.whole.operations import REFUSALS, Operator
-from tests.simulation.whole.origins import ORIGINS, found_at
+from tests.simulation.whole.origins import ORIGINS, found_at_previous_version
 from tests.simulation.whole.plan import BESIDE_WORKERS, Plan
 from tests.simulation.whole.records import DISK_FULL, ClusterRecord
 from tests.simulation.whole.strict_clients import StrictClient
@@ -104,8 +103,8 @@ class Trial:
     def __init__(self, world: World, plan: Plan) -> None:
         self.world, self.plan = world, plan
         self._origin = ORIGINS[plan.origin]
-        if self._origin.version:
-            found_at(world, self._origin.version)
+        if self._origin.is_raised:
+            found_at_previous_version(world)
         reads = AT_LEADERS if plan.reads == "leader" else ()
         self.cluster = Cluster(world, plan.nodes, *FLAGS, *self._origin.flags, *reads)
         self.applications = [Application(self.cluster, plan, name) for name in plan.workloads]
@@ -113,7 +112,7 @@ class Trial:
         self.loaded_seconds = 0.0
         record = ClusterRecord(self.cluster, REFUSALS)
         self._operator = Client(self.cluster, record, "read committed", plan.seed, 0)
-        self._burst, self._upgraded = asyncio.Event(), asyncio.Event()
+        self._burst = asyncio.Event()
         self._end = 0.0
 
     async def run(self) -> None:
@@ -201,8 +200,6 @@ class Trial:
         chance = self.plan.chance("faults")
         while self.plan.faults and await self._amid_burst(chance, self.plan.calm):
             name, victim = chance.choice(self.plan.faults), chance.choice(self.cluster.nodes)
-            if name in ("damage", "rot") and 0 < self._origin.version < features.REPAIR.version:
-                await self._upgraded.wait()  # Until then a damaged value is an error for clients.
             self.world.note(f"{name}: {victim.name}")
             await FAULTS[name](self.cluster, victim, chance)
             await self.cluster.ready()
@@ -210,7 +207,7 @@ class Trial:
             self.counts[name] += 1
 
     async def _upgrade(self) -> None:
-        if self._origin.version:
+        if self._origin.is_raised:
             await self._amid_burst(self.plan.chance("upgrade"), self.plan.seconds)
             client = Client(
                 self.cluster, self._operator.record, "read committed", self.plan.seed, 1
@@ -219,7 +216,6 @@ class Trial:
             await client.until_done(f"ALTER CLUSTER SET version = {WIRE_VERSION}")
             client.close()
             self.counts["upgrade"] += 1
-            self._upgraded.set()
 
     async def _operate(self) -> None:
         operator, chance = Operator(self.cluster, self._operator, [], []), self._operator.chance
@@ -251,8 +247,5 @@ async def run_trial(
     trial = Trial(world, plan)
     async with asyncio.timeout(plan.seconds + OVERTIME_SECONDS_MAX):
         await trial.run()
-    functions = entered.recorded()
-    if not ORIGINS[plan.origin].version:
-        assert not (older := entered.of_older_clusters(functions)), f"entered {older}"
     world.note("passed")
-    return Report(world.network.trace, trial.loaded_seconds, trial.counts, functions)
+    return Report(world.network.trace, trial.loaded_seconds, trial.counts, entered.recorded())

@@ -7,7 +7,6 @@ from unittest.mock import patch
 
 from msgspec.structs import replace
 
-from cluster import features
 from nodedb.derived.columns import message as m
 from nodedb.derived.columns.parts import asking, gathered
 from nodedb.derived.columns.parts.serving import PartServer
@@ -77,7 +76,6 @@ CHANGES = {
     "no rows in memory": (gathered, "HELD_BYTES_MAX", 0),
     "no own rows travel": (asking, "OWN_BYTES_MAX", 0),
     "one own row travels": (asking, "OWN_BYTES_MAX", 20),
-    "older cluster": (features, "QUERY_PARTS", features.Feature(1000)),
     "localities": (Routing, "has_locality", lambda *_: True),
     # Canaries.
     "counts moving vshards": (PartVersions, "_counts", lambda *_: True),

@@ -7,13 +7,11 @@ import signal
 import asyncpg
 import pytest
 
-from cluster import features
 from nodedb.pgwire.home_sessions import HomeSession
 from nodedb.server.member.placement import placing
 from tests.simulation.whole.cluster import READY_SECONDS
 from tests.simulation.whole.directed.clients import outcome, roles, taking, with_table
 from tests.simulation.whole.directed.switches import make_switchable, planted
-from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
@@ -34,11 +32,6 @@ async def start(world, size=3):
         "CREATE TABLE hashed (id int PRIMARY KEY) WITH (distribution = 'hash')"
     )
     return cluster
-
-
-async def start_older(world):
-    found_at(world, features.DRAINED_DECOMMISSION.version - 1)
-    return await start(world)
 
 
 async def start_five(world):
@@ -79,15 +72,15 @@ async def finish_blocks(own, others) -> None:
         assert await outcome(client, "COMMIT") == "COMMIT"
 
 
-async def drain_under_blocks(cluster) -> bool:
-    """Return whether the node still led a group while the blocks were open."""
+@simulated(start)
+async def test_blocks_finish_after_the_leads_have_moved(cluster):
     leader, _, gateway = await roles(cluster)
     [(before,)] = await gateway.query("SELECT count(*) FROM t")
     clients = await open_blocks(leader, gateway)
     own, others = clients[: len(OPENINGS)], clients[len(OPENINGS) :]
     async with restarting(leader):
         await asyncio.sleep(10)
-        leads = any(each["role"] == "leader" for each in await own[1].fetch("SHOW RAFT GROUPS"))
+        assert all(each["role"] != "leader" for each in await own[1].fetch("SHOW RAFT GROUPS"))
         await gateway.query("UPDATE t SET v = v + 1 WHERE id = 1")
         await finish_blocks(own, others[:1])
         await asyncio.sleep(6)  # The node coordinates nothing now, but may still have locks.
@@ -100,12 +93,6 @@ async def drain_under_blocks(cluster) -> bool:
             )
             assert found == [(before + len(clients), "kept")]
             await client.close()
-    return leads
-
-
-@simulated(start)
-async def test_blocks_finish_after_the_leads_have_moved(cluster):
-    assert not await drain_under_blocks(cluster)
 
 
 @pytest.mark.slow
@@ -120,12 +107,6 @@ async def test_a_rolling_restart_fails_no_block(cluster):
             await finish_blocks(own, elsewhere)
         for client in elsewhere:
             await client.close()
-
-
-@pytest.mark.slow
-@simulated(start_older)
-async def test_an_older_cluster_keeps_its_leads_for_their_lock_holders(cluster):
-    assert await drain_under_blocks(cluster)
 
 
 @simulated(start)

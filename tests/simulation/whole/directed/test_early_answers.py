@@ -9,14 +9,12 @@ import contextlib
 
 import pytest
 
-from cluster import features
 from cluster.metadata.command import OpenTicket
 from nodedb.server.member.transactions.answered_tickets import AnsweredTickets
 from nodedb.server.member.transactions.ticket_writer import TicketWriter
 from nodedb.txn.liveness.process import Liveness
 from tests.simulation.whole.directed.clients import roles, with_table
 from tests.simulation.whole.directed.switches import make_switchable, planted
-from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import ROOT, until
 
@@ -143,28 +141,3 @@ async def test_listeners_are_disconnected_if_the_sender_dies_with_their_notifica
         await sender.ended()
 
     assert await heard_after(cluster, kill) == ["disconnected"]
-
-
-async def older_cluster(world):
-    found_at(world, features.EARLY_NOTIFY_ANSWERS.version - 1)
-    return await with_held_entries(world)
-
-
-@simulated(older_cluster)
-async def test_a_commit_waits_for_the_log_until_the_cluster_version_is_raised(cluster):
-    _, here, sender = await roles(cluster)
-
-    async def is_answered_early() -> bool:
-        with planted("held"):
-            sending = asyncio.create_task(sender.query("NOTIFY news, 'sent'"))
-            done, _ = await asyncio.wait([sending], timeout=0.5)
-        await sending
-        return bool(done)
-
-    async with listening(here) as (listener, heard):
-        assert not await is_answered_early()
-        await sender.query(f"ALTER CLUSTER SET version = {features.EARLY_NOTIFY_ANSWERS.version}")
-        assert await is_answered_early()
-        await listener.execute("SELECT")
-        await asyncio.sleep(0)
-        assert heard == ["sent", "sent"]

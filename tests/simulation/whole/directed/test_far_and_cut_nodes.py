@@ -5,7 +5,6 @@ import asyncio
 import asyncpg
 import pytest
 
-from cluster import features
 from tests.lib.forwarding import FORWARDED
 from tests.lib.raw_client import RawClient
 from tests.simulation.whole.directed.clients import (
@@ -18,7 +17,6 @@ from tests.simulation.whole.directed.clients import (
     taking,
     with_table,
 )
-from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
@@ -232,19 +230,15 @@ async def test_a_detour_is_kept_while_its_pings_wait_behind_a_long_value(cluster
         network.heal(links)
 
 
-async def before_logged_notifications(world):
-    found_at(world, features.LOGGED_NOTIFICATIONS.version - 1)
-    return await with_table(world, 2, "--num-groups", "2")
-
-
-@simulated(before_logged_notifications)
-async def test_an_older_cluster_learns_that_another_nodes_queue_has_emptied(cluster):
+@simulated(with_table)
+async def test_a_node_learns_that_another_nodes_queue_has_emptied(cluster):
+    await cluster.ready()
     usage, heard = "SELECT pg_notification_queue_usage()", []
     async with cluster.nodes[0].session() as sender, cluster.nodes[1].session() as listener:
         await listener.add_listener("news", lambda *event: heard.append(event[-1]))
         await listener.execute("BEGIN")
         await sender.execute("NOTIFY news, 'first'")
-        assert await sender.fetchval(usage) > 0
+        await until(lambda: sender.fetchval(f"{usage} > 0"), SECONDS, "queued notification")
         await listener.execute("COMMIT")
         await until(lambda: sender.fetchval(f"{usage} = 0"), SECONDS, "empty queue")
         assert heard == ["first"]

@@ -4,13 +4,11 @@ import asyncio
 
 import pytest
 
-from cluster import features
 from nodedb.server.cron import side_storages
 from tests.simulation.whole.cluster import READY_SECONDS
 from tests.simulation.whole.directed import fills
 from tests.simulation.whole.directed.clients import outcome
 from tests.simulation.whole.directed.fills import ROWS, held, with_table
-from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
@@ -24,11 +22,6 @@ LAYOUTS = pytest.mark.parametrize(
 async def start(world, size=3, snapshot_age="60s"):
     side_storages.REWRITTEN_SECONDS, side_storages.ROUND_SECONDS = 1, 0.5
     return await fills.start(world, size, snapshot_age, kept_seconds=600)
-
-
-async def start_older(world):
-    found_at(world, features.FORMER_ROWS.version - 1)
-    return await start(world)
 
 
 async def start_impatient(world):
@@ -108,23 +101,16 @@ async def test_a_snapshot_that_outlives_the_former_storage_is_refused(cluster):
         await until(is_refused, READY_SECONDS, "a cleared storage")
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "expected"),
-    [
-        ("TRUNCATE t", "SELECT 0"),
-        (NO_KEY, "40001"),
-        (f"BEGIN; {NO_KEY}; COMMIT", "40001"),
-        (f"{NO_KEY} | ALTER CLUSTER SET version = {features.FORMER_ROWS.version}", "40001"),
-    ],
+    [("TRUNCATE t", "SELECT 0"), (NO_KEY, ALL), (f"BEGIN; {NO_KEY}; COMMIT", ALL)],
 )
-@simulated(start_older)
-async def test_an_older_cluster_refuses_the_snapshot(cluster, text, expected):
+@simulated(start)
+async def test_a_rewrite_leaves_a_snapshot_its_rows_and_truncate_does_not(cluster, text, expected):
     db = await with_table(cluster)
     async with cluster.nodes[1].session() as old:
         await old.execute(OLD)
-        for each in text.split(" | "):
-            await db.execute(each)
+        await db.execute(text)
         assert await outcome(old, "TABLE t") == expected
         await old.execute(f"ROLLBACK; {OLD}")
-        assert await outcome(old, "TABLE t") == (ALL if expected == "40001" else expected)
+        assert await outcome(old, "TABLE t") == expected

@@ -316,8 +316,6 @@ async def test_statements_of_all_nodes_share_the_workers_and_their_copies(cluste
 @simulated(filled)
 async def test_one_node_computes_what_cannot_be_shared(cluster):
     async with cluster.nodes[0].session() as session:
-        with changed(cluster.nodes, "older cluster"):
-            assert "Node" not in await plan_of(session, TOTAL)
         with changed(cluster.nodes, "localities"):
             assert "stay in its locality" in await plan_of(session, f"{TOTAL} JOIN s USING (c)")
         with changed(cluster.nodes, "no rows in memory"):

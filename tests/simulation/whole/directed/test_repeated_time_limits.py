@@ -6,9 +6,7 @@ import contextlib
 import pytest
 
 from tests.lib import raw_client
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
 from tests.simulation.whole.directed.clients import cut_off, outcome, roles, taking, with_table
-from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
@@ -42,10 +40,6 @@ def on_time(node):
 @simulated(with_table)
 async def test_a_commit_that_a_deposed_leader_has_lost(cluster, write):
     leader, _, other = await roles(cluster)
-    await lose_commit(cluster, leader, other, write)
-
-
-async def lose_commit(cluster, leader, other, write):
     async with limited(leader) as client, other.session() as holder:
         for _ in range(5):
             await client.execute(*write)
@@ -125,22 +119,9 @@ async def test_a_reading_block_waits_for_a_lease_only_for_the_rest_of_its_time(c
         await client.execute("ROLLBACK")
 
 
-async def with_coordinator(world):
-    found_at(world, SINGLE_GROUP_VERSION)
-    return await with_table(world, 3, "--num-groups", "1")
-
-
-@simulated(with_coordinator)
-async def test_a_commit_that_a_deposed_coordinator_has_lost(cluster):
-    coordinator = await cluster.leader(1)
-    other = next(node for node in cluster.nodes if node is not coordinator)
-    await lose_commit(cluster, coordinator, other, ("UPDATE t SET v = v * 2 WHERE id = $1", 1))
-
-
-@simulated(with_coordinator)
+@simulated(with_table)
 async def test_a_lost_write_that_has_drawn_from_a_sequence_is_not_repeated(cluster):
-    leader = await cluster.leader(1)
-    other = next(node for node in cluster.nodes if node is not leader)
+    leader, _, other = await roles(cluster)
     write = "UPDATE t SET v = nextval('drawn') WHERE id BETWEEN $1 AND $1"
     async with limited(leader) as client:
         await client.execute("CREATE SEQUENCE drawn")

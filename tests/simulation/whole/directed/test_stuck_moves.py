@@ -4,15 +4,11 @@ import asyncio
 
 import pytest
 
-from cluster import features
-from cluster.metadata.command import Batch
-from cluster.metadata.planned_moves import move_order
 from cluster.rebalance.plan import Plan
 from nodedb.session.statements.admin import rebalancing
 from tests.simulation.whole.cluster import Cluster
 from tests.simulation.whole.directed import fills
 from tests.simulation.whole.directed.test_giving_way import NEXT_JOB, PLACE, move, soon
-from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import ROOT
 
@@ -81,28 +77,3 @@ async def test_the_next_leader_withdraws_a_split_but_no_named_move(cluster):
         assert tuple(await db.fetchrow(PLACE, "t")) == (home, source)
     await soon(db, "SHOW MIGRATIONS", is_empty=True)
     assert tuple(await db.fetchrow(PLACE, "t")) != (home, source)
-
-
-async def older_cluster(world):
-    """An operator's order has no marks, as that of an older node."""
-    rebalancing.move_order = lambda state, *wishes, is_planned: (
-        move_order(state, *wishes, is_planned=True) if is_planned else Batch(wishes)
-    )
-    found_at(world, features.PLANNED_MOVE_MARKS.version - 1)
-    return await start(world)
-
-
-@pytest.mark.slow
-@simulated(older_cluster)
-async def test_a_move_that_an_older_node_orders_is_not_withdrawn(cluster):
-    db = await fills.with_table(cluster)
-    home, source = await db.fetchrow(PLACE, "t")
-    CHOICE.write_text(f"statement {home} {source}")
-    await db.execute(f"ALTER GROUP {source} SPLIT")
-    await soon(db, "SHOW MIGRATIONS", is_empty=True)
-    await asyncio.sleep(2.5)
-    async with cluster.nodes[0].session() as worker, worker.transaction():
-        await worker.execute(NEXT_JOB)
-        await move(db)
-        await asyncio.sleep(3 * GIVE_UP_SECONDS)
-        assert await db.fetch("SHOW MIGRATIONS")

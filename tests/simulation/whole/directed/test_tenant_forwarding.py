@@ -10,7 +10,6 @@ import pytest
 
 from bench.tpcc.client import Client
 from bench.tpcc.placement import deal_out
-from cluster import features
 from nodedb.pgwire.forwarding import carried_locks
 from nodedb.pgwire.forwarding.upstream_links import IDLE_SECONDS
 from nodedb.session.context.block import TransactionBlock
@@ -30,7 +29,6 @@ from tests.simulation.whole.directed.clients import (
 from tests.simulation.whole.directed.failing_answers import fail_next_answer
 from tests.simulation.whole.directed.switches import make_switchable, planted
 from tests.simulation.whole.directed.upstreams import executed, watch_upstreams
-from tests.simulation.whole.origins import found_at
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
@@ -599,23 +597,3 @@ async def test_a_batch_job_outlasts_the_drain_of_its_leader(cluster):
     await leader.drain()
     await other.query("INSERT INTO t VALUES (2, 0)")
     assert (await job)[0][0] == (await other.query("SELECT v FROM t WHERE id = 1"))[0][0]
-
-
-async def start_older(world):
-    watch_upstreams()
-    found_at(world, features.TENANTS.version - 1)
-    return await with_table(world, 2)
-
-
-@simulated(start_older)
-async def test_a_call_stays_until_all_upstreams_can_record_its_commits(cluster):
-    leader, gateway = await roles(cluster)
-    async with gateway.session() as client:
-        await client.execute("CREATE PROCEDURE p() LANGUAGE sql AS 'UPDATE t SET v = v + 1'")
-        executed(cluster)
-        await client.execute("CALL p()")
-        assert not executed(cluster)
-        await client.execute(f"ALTER CLUSTER SET version = {features.TENANTS.version}")
-        await client.execute("CALL p()")
-        assert set(executed(cluster)) == {leader}
-        assert await client.fetchval("SELECT v FROM t") == 2

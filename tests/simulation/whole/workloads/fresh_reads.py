@@ -41,8 +41,6 @@ class FreshReads(Workload):
     levels = ("read committed",)
     tables = ("plain", "shared", "owned", *SIZES)
     redistributed = ("shared", "many")
-    expected = frozenset(("55000",))
-    """An older cluster refuses the layouts."""
     clients_per_node_min = 2
 
     def __init__(self, level, seed: int) -> None:

@@ -138,7 +138,7 @@ class StaleReads(Workload):
     tables = ("plain", "shared", "owned")
     redistributed = ("plain", "shared")
     expected = frozenset(("55000", "72000"))
-    """A block in the past meets DDL or the collector; an older cluster refuses the layouts."""
+    """A block in the past meets DDL or the collector."""
     clients_per_node_min = 2
 
     def __init__(self, level, seed: int) -> None:

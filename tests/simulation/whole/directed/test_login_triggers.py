@@ -1,31 +1,14 @@
-"""transaction_timeout and login triggers, where all statements run at the leader of an older cluster."""
+"""A login trigger fires at whichever node a client connects to."""
 
 import asyncpg
 import pytest
 
-from tests.lib.older_clusters import SINGLE_GROUP_VERSION
-from tests.simulation.whole.directed.clients import outcome, taking, with_table
-from tests.simulation.whole.origins import found_at
+from tests.simulation.whole.directed.clients import with_table
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
 
 
-async def one_group(world):
-    found_at(world, SINGLE_GROUP_VERSION)
-    return await with_table(world, 3, "--num-groups", "1")
-
-
-@simulated(one_group)
-async def test_a_transaction_has_its_time_limit_at_every_node(cluster):
-    for node in cluster.nodes:
-        client = await node.connect(server_settings={"transaction_timeout": "200"})
-        with taking(cluster.world, 0.2, 0.22):
-            await client.execute("BEGIN")
-            found = [await outcome(client, "SELECT pg_sleep(0.08) FROM t") for _ in range(3)]
-        assert found == ["SELECT 1", "SELECT 1", "25P04"]
-
-
-@simulated(one_group)
+@simulated(with_table)
 async def test_no_node_skips_a_login_trigger(cluster):
     def visit(node, name=""):
         return node.connect(database="postgres", server_settings={"application_name": name})
