@@ -183,6 +183,7 @@ compiled: wheel ## Install it in build/compiled, with what the tests need
 	$(PYTHON) -m venv --clear $(COMPILED)
 	tools/install $(COMPILED)/bin/python "$$(echo dist/nodedb-*.whl)[dev]"
 	ln -s $(abspath $(VENV))/postgres-18 $(abspath $(VENV))/duckdb-client $(COMPILED)
+	for name in sql cluster; do cp tests/lib/wheel_alias.py "$$(echo $(COMPILED)/lib/python*/site-packages)/$$name.py" || exit; done
 
 # In a copy of the tests without the packages beside it: their source would be imported instead.
 # The golden names and formats are read from that source, so they are left out.

@@ -1,20 +1,8 @@
-"""What a wheel has besides its packages. ``tools/wheel/backend.py`` prepares both parts."""
+"""The compiled modules of a wheel, which ``tools/wheel/backend.py`` chooses."""
 
-import glob
 import os
 
 from setuptools import Extension, setup
-from setuptools.command.build_py import build_py
-
-
-class BuildWithPathFiles(build_py):
-    """Puts .pth files at the top of the wheel, for which setuptools has no option."""
-
-    def run(self) -> None:
-        """Copy the packages, and then the files."""
-        super().run()
-        for name in glob.glob("nodedb-*.pth"):
-            self.copy_file(name, self.build_lib)
 
 
 def extensions() -> list[Extension]:
@@ -33,4 +21,4 @@ def extensions() -> list[Extension]:
     )
 
 
-setup(ext_modules=extensions(), cmdclass={"build_py": BuildWithPathFiles})
+setup(ext_modules=extensions())

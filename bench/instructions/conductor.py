@@ -16,6 +16,7 @@ import lmdb
 
 from bench.instructions import boundary, counters
 from bench.instructions.builds import PACKAGES
+from tests.lib import wheel_alias
 from tests.simulation.whole.launcher import FAILURES_IN_LOGS, IMPORTED_ONCE
 from tests.simulation.whole.system import library, page_cache
 from tests.simulation.whole.world import World
@@ -33,7 +34,7 @@ def _import_product(packages: Path) -> None:
             importlib.import_module("nodedb.runtime.stack").import_in_one_block(name)
     for name in PACKAGES:
         if (packages / "nodedb" / f"_{name}").exists():  # Or the simulation takes the checkout's.
-            importlib.import_module("nodedb.runtime.old_names").take(name)
+            wheel_alias.take(name)
         assert Path(importlib.import_module(name).__path__[0]).is_relative_to(packages)
     # If the real kernel reported one missing page, a node would look for more before each read.
     if (packages / "nodedb/runtime/system/page_cache.py").exists():

@@ -22,7 +22,6 @@ FILES = (
     ".gitignore",
     "tools/wheel/backend.py",
     "tools/wheel/relocation.py",
-    "tools/wheel/nodedb-old-names.pth",
     "cluster/__init__.py",
     "sql/__init__.py",
     "sql/release.py",

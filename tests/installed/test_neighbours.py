@@ -50,22 +50,9 @@ def test_each_has_its_own(nodedb_url):
     client.close()
     assert (sql.OWNER, cluster.OWNER) == ("the application", "the application")
 """
-ALIASES = """
-import importlib.util, sys
-assert not [name for name in sys.modules if name.startswith("nodedb")], "the start imports it"
-import sql.errors, cluster.raft.core, nodedb._sql.errors, nodedb._cluster.raft.core
-from sql.types import array
-assert sql is nodedb._sql and sql.errors is nodedb._sql.errors
-assert cluster.raft.core is nodedb._cluster.raft.core
-assert array is sys.modules["nodedb._sql.types.array"] and array.__spec__.name == array.__name__
-assert importlib.util.find_spec("sql.absent") is None
-"""
-LATER_FINDER = """
-import importlib.machinery, sys
-class Editable:
-    def find_spec(name, path=None, target=None):
-        return importlib.machinery.ModuleSpec(name, None, is_package=True) if name == "sql" else None
-sys.meta_path.append(Editable)
+ONE_NAME = """
+import importlib.util, nodedb._sql.errors, nodedb._cluster.ids
+assert not any(map(importlib.util.find_spec, ("sql", "cluster")))
 """
 
 
@@ -133,26 +120,13 @@ def test_the_plugin_beside_modules_of_an_application(environment, package, tools
     assert "1 passed" in environment.run(*command, PYTHONPATH=f"{tmp_path}:{tools}")
 
 
-def test_the_old_names_are_aliases(installed: Environment) -> None:
-    installed.run(installed.python, "-c", ALIASES, PYTHONPATH="")
-
-
-@pytest.mark.parametrize("other", ["sql.py", "sql/__init__.py", "sql/queries.sql", "a finder"])
-def test_anything_else_gets_the_name_first(installed: Environment, other, tmp_path) -> None:
-    (tmp_path / other).parent.mkdir(exist_ok=True)
-    (tmp_path / other).touch()
-    program = LATER_FINDER if other == "a finder" else ""
-    program += """
-import cluster.ids, importlib.util, nodedb._sql.errors, sql
-print(sql.__name__, cluster.__name__, hasattr(sql, "__path__") and importlib.util.find_spec("sql.errors") or None)
-"""
-    said = installed.run(installed.python, "-c", program, PYTHONPATH=str(tmp_path))
-    assert said == "sql nodedb._cluster None\n"
+def test_a_wheel_takes_no_name_but_its_own(installed: Environment) -> None:
+    installed.run(installed.python, "-c", ONE_NAME, PYTHONPATH="")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["wheel", "git"])
-def test_pip_upgrades_from_a_release_with_the_old_names(package, kind, tmp_path: Path) -> None:
+def test_pip_upgrades_from_a_release_with_three_packages(package, kind, tmp_path: Path) -> None:
     old = tmp_path / "old"
     old.mkdir()
     archive = subprocess.check_output(["git", "archive", RELEASES[3]], cwd=ROOT)
@@ -166,7 +140,7 @@ def test_pip_upgrades_from_a_release_with_the_old_names(package, kind, tmp_path:
     environment.installer("install", "--upgrade", package(kind), by_pip=True)
     assert not {"sql", "cluster"} & set(names_at_the_top(environment))
     assert environment.run(environment.python, "-c", IN_A_PROGRAM) == "42\n"
-    environment.run(environment.python, "-c", ALIASES, PYTHONPATH="")
+    environment.run(environment.python, "-c", ONE_NAME, PYTHONPATH="")
 
     environment.installer("uninstall", "nodedb", by_pip=True)
     assert names_at_the_top(environment) == []

@@ -68,13 +68,12 @@ def get_requires_for_build_wheel(config_settings: Settings = None) -> list[str]:
 def build_wheel(
     wheel_directory: str, config_settings: Settings = None, metadata_directory: str | None = None
 ) -> str:
-    """Build a wheel. Metadata that were prepared in the checkout would list the old names."""
+    """Build a wheel. Metadata that were prepared in the checkout would list its three packages."""
     target = os.path.abspath(wheel_directory)
     compiled = map(relocation.moved_path, sources() if is_compiling() else ())
     os.environ["NODEDB_MYPYC_SOURCES"] = " ".join(compiled)
     with _in_a_copy():
         relocation.relocate(Path())
-        shutil.copy("tools/wheel/nodedb-old-names.pth", ".")
         project = Path("pyproject.toml")
         text = project.read_text(encoding="utf-8").replace(
             'attr = "', f'attr = "{relocation.PREFIX}'
