@@ -6,7 +6,7 @@ import psycopg
 import pytest
 
 from tests.lib.cluster_process import wait_for
-from tests.lib.cold_files import Reclaiming, evict
+from tests.lib.cold_files import PageHistory, evict, written_page_count
 from tests.lib.cold_nodes import FLAGS, ROW_COUNT, SCHEMA, make_cold, scattered, slow_reads
 from tests.lib.node_process import NodeProcess
 
@@ -159,8 +159,8 @@ def test_a_store_that_fits_is_read_in_after_a_cold_replay(node):
     connection, flags = node.connect(), node.flags
     connection.execute("UPDATE large SET n = -5 WHERE id = ANY(%s)", (IDS[:300],))
     node.kill()
-    evict(node.store / "data" / "data.mdb")
-    reclaiming = Reclaiming(node.store / "data" / "data.mdb")
+    evict(path := node.store / "data" / "data.mdb")
+    history, page_count = PageHistory(path), written_page_count(path)
     node.flags = [flag for flag in flags if flag not in ("--preload-bytes", "0")]
     try:
         node.start()
@@ -168,7 +168,13 @@ def test_a_store_that_fits_is_read_in_after_a_cold_replay(node):
         node.flags = flags
     preloaded, in_memory = "nodedb_disk_preloaded_bytes_total", "nodedb_data_file_in_memory"
     wait_for(lambda: node.metric(preloaded) > ROW_COUNT * 300, 60, "the file read in")
-    wait_for(lambda: node.metric(in_memory) or reclaiming.has_happened, 60, "the file in memory")
+
+    def has_read_all() -> bool:
+        if history.has_lost_pages():  # The node is then right not to call the file whole.
+            return history.read_count() >= 0.9 * page_count  # The kill may leave unused pages.
+        return node.metric(in_memory)
+
+    wait_for(has_read_all, 60, "the file in memory")
     with slow_reads([node]) as (reads,):
         assert node.connect().execute("SELECT FROM large WHERE n = -5").rowcount == 300
-    assert not reads.fetched_pages or reclaiming.has_happened
+    assert not reads.fetched_pages or history.has_lost_pages()

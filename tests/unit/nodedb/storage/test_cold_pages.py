@@ -4,7 +4,6 @@ import errno
 import os
 import shutil
 import threading
-from contextlib import contextmanager
 from random import Random
 
 import pytest
@@ -19,13 +18,14 @@ from nodedb.storage.cold.pages import END_OF_KEYS, ROUNDS_MAX
 from nodedb.storage.cold.walk import PagedFile, PageWalk, Use
 from nodedb.storage.lmdb_engine import LmdbEngine
 from sql.errors import QueryCanceled
-from tests.lib.cold_files import Reclaiming, evict
+from tests.lib.cold_files import PageHistory, evict, without_faults
 from tests.simulation.virtual_time import Call
 
 ROW_COUNT = 20_000
 WIDE_COUNT = 300
 PAGE_BYTES = 4096
 SEED = 1
+SWEEP_STEPS = 10
 
 
 def key(number: int, table: bytes = b"a") -> bytes:
@@ -69,7 +69,7 @@ def start(filled, tmp_path):
             evict(tmp_path / "data.mdb")
         engine = open_engine(tmp_path)
         engines.append(engine)
-        engine.reclaiming = Reclaiming(tmp_path / "data.mdb")
+        engine.history = PageHistory(tmp_path / "data.mdb")
         engine.timers = Ticks()
         engine.space("rows")
         engine.pages.start(engine.timers, lambda _: None, preload_bytes)
@@ -80,13 +80,6 @@ def start(filled, tmp_path):
         engine.close()
 
 
-@contextmanager
-def without_faults(engine):
-    before = major_faults()
-    yield
-    assert major_faults() == before or engine.reclaiming.has_happened
-
-
 def test_a_read_without_a_fetch_faults_for_its_own_pages_only(start):
     engine = start()
     before = major_faults()
@@ -95,10 +88,17 @@ def test_a_read_without_a_fetch_faults_for_its_own_pages_only(start):
     assert engine.pages_of("rows").lacks_keys([key(5040)])
 
 
+def test_the_check_for_faults_notices_a_page_that_nobody_has_fetched(start):
+    engine = start()
+    engine.pages_of("rows").fetch_keys([key(5000)]).block()
+    with pytest.raises(AssertionError, match="major faults"), without_faults(engine.history):
+        engine.space("rows").get(key(5040))
+
+
 def test_a_key_costs_one_page_of_each_level(start):
     engine, interrupts = start(), Interrupts()
     engine.pages_of("rows").fetch_keys([key(5000)], interrupts).block()
-    with without_faults(engine):
+    with without_faults(engine.history):
         assert engine.space("rows").get(key(5000)) == b"x" * 200
     assert 0 < interrupts.disk_bytes == engine.pages.counts.byte_count <= 3 * PAGE_BYTES
     assert interrupts.disk_reads == engine.pages.counts.reads
@@ -119,7 +119,7 @@ def test_scattered_keys_are_read_without_a_fault(start, table, suffix):
     count = ROW_COUNT if table == b"a" else WIDE_COUNT
     keys = [key(n, table) + suffix for n in Random(SEED).sample(range(count), 60)]
     engine.pages_of("rows").fetch_keys(keys).block()
-    with without_faults(engine):
+    with without_faults(engine.history):
         assert [bool(each) for each in engine.space("rows").get_many(keys)] == [not suffix] * 60
     assert engine.pages.counts.byte_count < 60 * 6 * PAGE_BYTES
 
@@ -131,7 +131,7 @@ def test_a_delete_has_the_leaves_beside_its_own(start, count):
     keys = [key(n) for first in firsts for n in range(first, first + count)]
     engine.pages_of("rows").fetch_keys(keys, use=Use.DELETE).block()
     engine.space("rows").put(key(1000), b"")  # The first write reads the list of free pages.
-    with without_faults(engine):
+    with without_faults(engine.history):
         engine.space("rows").delete_many(keys)
 
 
@@ -141,7 +141,7 @@ def test_a_stretch_has_its_rows_and_few_more(start, table, rows, row_bytes, reve
     engine = start()
     whole = key(7, table) + b"x", key(250 if table == b"c" else 15_000, table)
     engine.pages_of("rows").fetch_ranges([whole], rows, reverse=reverse).block()
-    with without_faults(engine):
+    with without_faults(engine.history):
         assert len(engine.space("rows").scan(*whole, rows, reverse)) == rows
     assert engine.pages.counts.byte_count < 1.5 * rows * row_bytes + 16 * PAGE_BYTES
 
@@ -151,7 +151,7 @@ def test_many_ranges_share_one_limit(start):
     ranges = [(key(n), key(n + 10)) for n in range(0, ROW_COUNT, 100)]
     pages = engine.pages_of("rows")
     pages.fetch_ranges(ranges, 500).block()
-    with without_faults(engine):
+    with without_faults(engine.history):
         assert sum(len(engine.space("rows").scan(*each, 64)) for each in ranges[:50]) == 500
     assert not pages.lacks_ranges(ranges[:50], 500)
 
@@ -165,7 +165,7 @@ def test_a_snapshot_fetches_the_pages_of_its_own_commit(start):
     evicted = [(key(0, b"c"), END_OF_KEYS)]
     assert engine.pages_of("rows").fetch_ranges(evicted, 50) is None
     snapshot.pages_of("rows").fetch_ranges(evicted, 50, is_background=True).block()
-    with without_faults(engine):
+    with without_faults(engine.history):
         assert len(snapshot.scan("rows", *evicted[0], 50)) == 50
     snapshot.close()
 
@@ -279,12 +279,13 @@ def test_an_error_of_one_listener_leaves_no_other_waiting(start):
 def test_a_file_that_fits_is_read_in_and_then_costs_nothing(start):
     engine = start(1 << 30)
     pages = engine.pages
-    while pages.may_miss and not (pages._sweep._preload is None and engine.reclaiming.has_happened):
+    for _ in range(SWEEP_STEPS):
         while pages._readers.requests:
             pages._readers.await_one()
         pages._step_sweep()
+    assert not pages.may_miss or engine.history.has_lost_pages()
     assert pages.counts.preloaded_bytes > ROW_COUNT * 200
-    with without_faults(engine):
+    with without_faults(engine.history):
         assert len(engine.space("rows").scan(b"a", None, 1 << 20)) == ROW_COUNT + 2 * WIDE_COUNT
 
 
@@ -303,7 +304,7 @@ def test_pages_that_are_evicted_without_a_fault_are_noticed(start, tmp_path):
     engine = start(is_cold=False)
     with (tmp_path / "data.mdb").open("rb") as file:
         os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-    with without_faults(engine):
+    with without_faults(engine.history):
         engine.timers.tick()
     assert engine.pages.may_miss
 
