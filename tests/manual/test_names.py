@@ -40,7 +40,7 @@ COMMAND = re.compile(
 BASES = (ROOT, ROOT / "tests/unit")  # docs/design/protocol.md names unit tests without their folder
 MANUAL = [*pages(), "CHANGELOG.md"]
 RECORDS = [name for name in tracked_files() if name.startswith("docs/adr/")]
-# Of other programs, and nowhere in this repository but in its documents.
+# Of other programs or earlier releases, and nowhere in this repository but in its documents.
 FOREIGN_NAMES = frozenset(text_of("tests/manual/foreign_names.txt").split())
 
 
