@@ -3,15 +3,13 @@
 A move that an operator has named, or that a locality needs, is never withdrawn. The difference is
 stored, so that the next metadata leader knows it too: internal settings hold one bit for each
 vshard, in hexadecimal. Every order writes the bits of its vshards, and a bit counts only while
-its vshard is wanted. A node of an earlier release writes no bits, so beside it they are removed
-when the moves are over.
+its vshard is wanted.
 """
 
 from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.metadata.command import Batch, Setting
 
 if TYPE_CHECKING:
@@ -38,14 +36,6 @@ def move_order(cluster: ClusterData, *wishes: WantVshards, is_planned: bool) -> 
         mask = sum(1 << v % _BITS for v in planned if v // _BITS == part)
         records.append(Setting(0, f"{PLANNED_PREFIX}{part}", f"{mask:x}" if mask else None))
     return Batch((*wishes, *records))
-
-
-def spent_marks(cluster: ClusterData) -> Batch | None:
-    """Return the command that removes the bits which an older node's order would take over."""
-    if cluster.wanted or features.PLANNED_MOVE_MARKS.is_active(cluster.cluster_version):
-        return None
-    names = sorted(name for _, name in cluster.settings if name.startswith(PLANNED_PREFIX))
-    return Batch(tuple(Setting(0, name, None) for name in names)) if names else None
 
 
 def _mask(cluster: ClusterData, part: int) -> int:

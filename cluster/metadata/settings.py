@@ -104,7 +104,7 @@ SETTINGS: Final = (
         "0",
         0,
         1024,
-        "Number of data groups; 0: one for each process, from cluster version 9 on.",
+        "Number of data groups; 0: one for each process.",
         is_fixed=True,
     ),
     ClusterSetting(

@@ -11,7 +11,7 @@ FITNESS: Final = 36
 MARKED_RAFT: Final = 33
 WRITE_LIMIT: Final = 171
 
-# Calls.
+# Calls. The numbers 8 to 11, 17, 21, 25 and 26 are retired.
 GREET: Final = 1
 JOIN: Final = 2
 PING: Final = 3
@@ -19,25 +19,17 @@ TOPOLOGY_PUSH: Final = 4
 METADATA_PROPOSE: Final = 5
 CANCEL: Final = 6
 STATUS: Final = 7
-TIMESTAMPS: Final = 8
-DATA_GROUP: Final = 9
-READ_POINT: Final = 10
-STATEMENT_ENTRY: Final = 11
 LIVENESS: Final = 12
 MAINTENANCE: Final = 13
 CATALOG: Final = 14
 WAITS: Final = 15
 SEQUENCE: Final = 16
-NOTIFY: Final = 17
 GROUP_LEADERS: Final = 18
 WRITTEN_ROWS: Final = 19
 SCHEDULER_REST: Final = 20
-NOTIFY_DELIVER: Final = 21
 REPLICA_READ: Final = 22
 CHANGED_KEYS: Final = 23
 CHANGED_KEYS_HERE: Final = 24
-NOTIFY_LAST: Final = 25
-NOTIFY_LAST_HERE: Final = 26
 VALUE_COPIES: Final = 27
 DISK_ROOM: Final = 173
 CHECK: Final = 30
@@ -64,10 +56,6 @@ METHOD_NAMES: Final = {
     METADATA_PROPOSE: "metadata propose",
     CANCEL: "cancel",
     STATUS: "status",
-    TIMESTAMPS: "timestamps",
-    DATA_GROUP: "data group",
-    READ_POINT: "read point",
-    STATEMENT_ENTRY: "statement entry",
     LIVENESS: "liveness",
     SCHEDULER_REST: "scheduler rest",
     WRITTEN_ROWS: "written rows",
@@ -75,14 +63,10 @@ METHOD_NAMES: Final = {
     CATALOG: "catalog",
     WAITS: "waits",
     SEQUENCE: "sequence",
-    NOTIFY: "notify",
     GROUP_LEADERS: "group leaders",
-    NOTIFY_DELIVER: "notify deliver",
     REPLICA_READ: "replica read",
     CHANGED_KEYS: "changed keys",
     CHANGED_KEYS_HERE: "changed keys here",
-    NOTIFY_LAST: "notify last",
-    NOTIFY_LAST_HERE: "notify last here",
     DISK_ROOM: "disk room",
     CHECK: "check",
     FIND_DETOUR: "find detour",

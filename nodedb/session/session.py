@@ -656,9 +656,7 @@ class Session:
         def may_read(table: Table, positions: Sequence[int]) -> bool:
             return may_read_key(catalog, table, positions) and not is_restricted(catalog, table)
 
-        node = self.context.node
-        can_delete = node.transactions.coordination.may_delete_lost_rows()
-        return damage_error(damage, node.metadata.catalog, may_read, can_delete=can_delete)
+        return damage_error(damage, self.context.node.metadata.catalog, may_read)
 
     async def confirmed(self, error: SqlError) -> SqlError:
         """Return an error, or 40001 if the loss of a row lock may have caused it."""

@@ -106,7 +106,7 @@ def claims(
 
 
 def _order(claim: Claim) -> tuple[bool, str, str, str, str]:
-    """Order claims as their ``repr`` would, by which the processes of older releases sort them."""
+    """Order claims as their ``repr`` would, so that all releases lock in one order."""
     resource, mode = claim.resource, str(claim.mode)
     if isinstance(resource, int):
         return False, "", str(resource), "", mode

@@ -87,7 +87,7 @@ def _work_on(catalog: CatalogSnapshot, table: Table) -> _Outdated | None:
     basis = definitions_for(catalog, table)
     if table.__dict__.get(_CACHE_KEY) == basis:
         return None
-    records = InputRecords(catalog, table, has_versions=True)
+    records = InputRecords(catalog, table)
     if records.set_aside() is not table:
         return _Outdated(table, needs_setting_aside=True)
     if (

@@ -132,12 +132,7 @@ async def _write(
             return None
         except (DamagedValue, DamagedFrame) as damage:
             is_blind = kind == "delete" and point.condition is None and not plan.bound.has_returning
-            if (
-                not is_blind
-                or len(store.buffer.undo) != undo
-                or not _is_lost(point, key, damage)
-                or not manager.coordination.may_delete_lost_rows()
-            ):
+            if not is_blind or len(store.buffer.undo) != undo or not _is_lost(point, key, damage):
                 raise
             return await _delete_lost(session, store, point, key, result)
         if row is None:

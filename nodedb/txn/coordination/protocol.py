@@ -151,10 +151,6 @@ class Coordination(CoordinationFacts):
         del vshards
         return None
 
-    def may_delete_lost_rows(self) -> bool:
-        """Tell whether DELETE can remove a row that is damaged on every replica."""
-        return True
-
     # Locks. ``nodedb.txn.locking.table_locks`` grants table locks under every kind.
 
     async def block_gateway_transactions(self, transaction: Transaction) -> None:

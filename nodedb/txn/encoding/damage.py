@@ -31,13 +31,8 @@ def damage_error(
     damage: DamagedValue,
     catalog: CatalogSnapshot,
     may_read: Callable[[Table, Sequence[int]], bool],
-    *,
-    can_delete: bool = False,
 ) -> DataCorrupted:
-    """Return XX001, naming the table or index, and the key if its columns may be read.
-
-    ``can_delete``: DELETE can remove a damaged row at this cluster version.
-    """
+    """Return XX001, naming the table or index, and the key if its columns may be read."""
     key, kind = damage.key, damage.space.rpartition(".")[2]
     if kind == "history":
         key = key[:-_TIMESTAMP_BYTES]
@@ -65,8 +60,6 @@ def damage_error(
         hint = (
             _RESTORE.format("row") + " A DELETE by its key alone removes it; in a cluster, first "
             "drop replication slots and stop archiving the log."
-            if can_delete
-            else hint
         )
         if may_read(table, table.clustering_key):
             names = [table.columns[position].name for position in table.clustering_key]

@@ -56,7 +56,7 @@ class ListRunningIds(_Question, frozen=True, tag=6):
 
 
 class OldestLocker(_Question, frozen=True, tag=7):
-    """Asks for the oldest transaction in the way of a session's lock. From version 18 on."""
+    """Asks for the oldest transaction in the way of a session's lock."""
 
     table_id: int
     mode: int
@@ -64,7 +64,7 @@ class OldestLocker(_Question, frozen=True, tag=7):
 
 
 class ListParentLocks(_Question, frozen=True, tag=8):
-    """Asks which rows of a replicated table the process has locked. From version 19 on."""
+    """Asks which rows of a replicated table the process has locked."""
 
     table_id: int
 

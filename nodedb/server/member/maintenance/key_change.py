@@ -1,8 +1,8 @@
 """Replacing the key of a node's certificate while the node runs.
 
-Members of earlier releases refuse any key but the pinned one under a node's id. The node therefore
-first announces the new key over connections made with the old one, and only then presents it. If
-the announcement fails, the old key stays in force.
+Members refuse any key but the pinned one under a node's id, unless its certificate is valid for the
+node's host. The node therefore first announces the new key over connections made with the old one,
+and only then presents it. If the announcement fails, the old key stays in force.
 
 The old connections stay open until the other members know the new key. A member that does not know
 it would refuse the node, which may be the only one that can tell it.

@@ -46,6 +46,7 @@ from cluster.metadata.command import BootstrapCluster, NodeJoin
 from cluster.metadata.outcome import CommandRefused
 from cluster.metadata.state import ClusterState
 from cluster.raft.message import Configuration
+from cluster.transport.config import WIRE_VERSION
 from cluster.transport.methods import GREET, JOIN
 
 if TYPE_CHECKING:
@@ -223,7 +224,7 @@ class SimNode:
             request=JoinRequest(
                 self.wanted_node_id,
                 self.address,
-                1,
+                WIRE_VERSION,
                 "",
                 self.disk.store_id,
                 self.disk.incarnation,

@@ -37,6 +37,7 @@ from cluster.metadata.command import (
 from cluster.metadata.outcome import CommandRefused
 from cluster.metadata.state import ClusterState
 from cluster.raft.message import Configuration
+from cluster.transport.config import WIRE_VERSION, WIRE_VERSION_MIN
 
 A, B, C = (f"10.0.0.{number}:9400" for number in (1, 2, 3))
 SECRET = b"a secret of the cluster"
@@ -61,7 +62,7 @@ class Cluster(ClusterState):
 
 
 def request(**changes: Any) -> JoinRequest:
-    return replace(JoinRequest(0, B, 1, "", "s2", 1), **changes)
+    return replace(JoinRequest(0, B, WIRE_VERSION, "", "s2", 1), **changes)
 
 
 def with_node_2() -> Cluster:
@@ -131,10 +132,10 @@ def test_without_a_leader_the_node_asks_again(view: LeaderView) -> None:
             {"http_address": "x"},
             "invalid http address 'x': \"x\": expected HOST:PORT",
         ),
-        ({"wire_version": 0}, "the node speaks wire versions 1 to 0, this cluster 1 to 22"),
+        ({"wire_version": 20}, "the node speaks wire versions 1 to 20, this cluster 21 to 22"),
         (
             {"wire_version": 24, "wire_version_min": 23},
-            "the node speaks wire versions 23 to 24, this cluster 1 to 22",
+            "the node speaks wire versions 23 to 24, this cluster 21 to 22",
         ),
         ({"role": "king"}, "unknown role 'king': expected voter or replica"),
         ({"store_id": ""}, "the request names no store"),
@@ -146,7 +147,7 @@ def test_bad_requests(changes: dict[str, Any], sentence: str) -> None:
 
 
 def test_a_newer_node_that_also_speaks_ours_is_welcome() -> None:
-    assert decide(request(wire_version=14, wire_version_min=1), Cluster(), LEADER) == Admit(2)
+    assert decide(request(wire_version=23, wire_version_min=22), Cluster(), LEADER) == Admit(2)
 
 
 # Ids, addresses, stores
@@ -374,13 +375,13 @@ def test_the_command_carries_what_the_node_said() -> None:
         incarnation=4,
     )
     assert join_command(Admit(2), wanted, NOW_MS) == NodeJoin(
-        2, "s2", B, "b:1", "b:2", ("zone=a",), "replica", 1, b"pin", 4
+        2, "s2", B, "b:1", "b:2", ("zone=a",), "replica", WIRE_VERSION, b"pin", 4
     )
 
 
 def test_a_node_that_is_behind_the_clusters_version() -> None:
     cluster = Cluster()
-    assert decide(request(wire_version=1), cluster, LEADER) == Admit(2)
-    cluster.cluster_version = 2
-    sentence = "the node speaks wire versions 1 to 1, this cluster 2 to 22"
-    refused(decide(request(wire_version=1), cluster, LEADER), sentence)
+    assert decide(request(wire_version=WIRE_VERSION_MIN), cluster, LEADER) == Admit(2)
+    cluster.cluster_version = WIRE_VERSION
+    sentence = "the node speaks wire versions 1 to 21, this cluster 22 to 22"
+    refused(decide(request(wire_version=WIRE_VERSION_MIN), cluster, LEADER), sentence)

@@ -36,7 +36,7 @@ from cluster.metadata.command import BootstrapCluster, NodeJoin
 from cluster.metadata.state import ClusterState
 from cluster.raft.message import Configuration
 from cluster.transport.api import Peer, RemoteError
-from cluster.transport.config import LocalIdentity, TransportSettings
+from cluster.transport.config import WIRE_VERSION, LocalIdentity, TransportSettings
 from cluster.transport.driver import TcpTransport
 from cluster.transport.methods import GREET, JOIN, PING
 from nodedb.cli.free_ports import free_ports
@@ -77,7 +77,9 @@ class Node:
             transport=self.transport,
             catalog=self.disk,
             local=local,
-            request=JoinRequest(0, self.address, 1, "", local.store_id, local.incarnation),
+            request=JoinRequest(
+                0, self.address, WIRE_VERSION, "", local.store_id, local.incarnation
+            ),
             seeds=parse_seeds(self.seeds),
             new_cluster_id=f"cluster-of-{self.disk.store_id}",
             group_ids=GROUP_IDS,

@@ -16,6 +16,7 @@ from cluster.metadata.command import (
     CatalogCommand,
     CatalogFence,
     CaTrustChange,
+    ChangeOver,
     ChangeSlot,
     CloseTicket,
     ClusterVersionBump,
@@ -121,6 +122,7 @@ GOLDEN: list[tuple[Command, str]] = [
     (CatalogChangeAt(b"x", 1, 2, 3, 4, 5, 6), "02983cc40178010203040506"),
     (AbortChange(7), "02923d07"),
     (CreateHome(9, 3, 7), "029464090307"),
+    (ChangeOver(1, 22), "0293650116"),
     (
         ChangeSlot("s", 7, ReplicationSlot("s", 5, "p", True, 9, False, 2, 3, 7, 6)),
         "02945aa173079aa17305a170c309c202030706",
@@ -138,7 +140,7 @@ def test_every_command_has_golden_bytes_and_a_tag_of_its_own() -> None:
     classes = Command.__args__  # type: ignore[attr-defined]
     assert {type(command) for command, _ in GOLDEN} == set(classes)
     tags = [cls.__struct_config__.tag for cls in classes]
-    assert sorted(tags) == [*range(1, 18), *range(22, 32), 39, 60, 61, 90, 100], (
+    assert sorted(tags) == [*range(1, 18), *range(22, 32), 39, 60, 61, 90, 100, 101], (
         "18 to 21 are retired"
     )
 

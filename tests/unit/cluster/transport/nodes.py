@@ -13,7 +13,13 @@ import msgspec
 
 from cluster.transport import frame as f
 from cluster.transport.api import Peer
-from cluster.transport.config import LocalIdentity, TlsFiles, TransportSettings
+from cluster.transport.config import (
+    WIRE_VERSION,
+    WIRE_VERSION_MIN,
+    LocalIdentity,
+    TlsFiles,
+    TransportSettings,
+)
 from cluster.transport.driver import TcpTransport
 from cluster.transport.faults import FaultPolicy
 from cluster.transport.handshake import Handshake, Hello
@@ -134,6 +140,8 @@ class RawPeer:
         self.decoder = f.FrameDecoder()
         self.frames: list[f.Frame] = []
         self.sequence = 0
+        self.version = 1
+        """Of its frames. Those of the handshake always have 1."""
 
     @classmethod
     async def connect(cls, address: str, **options: Any) -> "RawPeer":
@@ -142,7 +150,7 @@ class RawPeer:
 
     def say(self, frame_type: int, payload: bytes = b"", **fields: int) -> bytes:
         self.sequence += 1
-        data = f.encode_frame(1, frame_type, self.sequence, payload, **fields)
+        data = f.encode_frame(self.version, frame_type, self.sequence, payload, **fields)
         self.writer.write(data)
         return data
 
@@ -175,7 +183,8 @@ class RawPeer:
             for frame_type, payload in step.frames:
                 self.say(frame_type, payload)
             if step.is_established:
-                self.decoder.establish(1)
+                self.version = WIRE_VERSION
+                self.decoder.establish(self.version)
                 return
             frame = await self.hear()
             assert frame is not None
@@ -191,8 +200,8 @@ def make_hello(**changes: Any) -> Hello:
         "cluster_id": "c1",
         "address": "127.0.0.1:1",
         "incarnation": 1,
-        "version_min": 1,
-        "version_max": 1,
+        "version_min": WIRE_VERSION_MIN,
+        "version_max": WIRE_VERSION,
         "nonce": bytes(32),
         "target": "",
     }

@@ -11,7 +11,7 @@ import uvloop
 
 from cluster.transport import frame as f
 from cluster.transport.api import CallUnanswered, PeerUnavailable, RemoteError, StreamBroken
-from cluster.transport.config import FRAME_BYTES_MAX
+from cluster.transport.config import FRAME_BYTES_MAX, WIRE_VERSION
 from nodedb.runtime.waiter import Runner
 from tests.lib.fault_text import parse_faults
 from tests.unit.cluster.transport.nodes import (
@@ -516,7 +516,9 @@ def test_a_replayed_and_a_damaged_frame(run: Any) -> None:
             await eventually(lambda: len(one.heard) == 2)
             assert one.heard == [(77, b"once"), (77, b"twice")]
             assert one.transport.counters.frames_duplicate == 2
-            damaged = bytearray(f.encode_frame(1, f.MESSAGE, peer.sequence + 1, b"bad", tag=1))
+            damaged = bytearray(
+                f.encode_frame(WIRE_VERSION, f.MESSAGE, peer.sequence + 1, b"bad", tag=1)
+            )
             damaged[-1] ^= 1
             peer.writer.write(bytes(damaged))
             frame = await peer.hear()

@@ -279,10 +279,10 @@ def test_an_older_wire_version(run: Any) -> None:
         async with running(two):
             peer = await RawPeer.connect(two.address)
             with pytest.raises(HandshakeRefused) as told:
-                await peer.shake_hands(version_min=0, version_max=0)
+                await peer.shake_hands(version_min=1, version_max=20)
             sentence = (
-                "no common wire version: this node speaks 1 to 22, the peer 0 to 0; "
-                "the peer is too old, upgrade it"
+                "no common wire version: this node speaks 21 to 22, the peer 1 to 20; the peer is "
+                "too old, stop all nodes of its cluster, and then start them with this release"
             )
             assert (told.value.by, told.value.reason) == ("peer", sentence)
             (remembered,) = await eventually(two.transport.refusals)

@@ -180,14 +180,14 @@ def test_a_node_may_speak_to_itself() -> None:
 
 
 def test_wire_version_mismatch_names_the_side_that_is_too_old() -> None:
-    old = side(hello(1, version_min=1, version_max=1), is_dialler=True)
-    new = side(hello(2, version_min=2, version_max=3), is_dialler=False)
+    old = side(hello(1, version_min=1, version_max=21), is_dialler=True)
+    new = side(hello(2, version_min=22, version_max=23), is_dialler=False)
     assert meet(old, new) == refused_by_accepter(
-        "no common wire version: this node speaks 2 to 3, the peer 1 to 1; "
+        "no common wire version: this node speaks 22 to 23, the peer 1 to 21; "
         "the peer is too old, upgrade it"
     )
-    old = side(hello(2, version_min=1, version_max=1), is_dialler=False)
-    new = side(hello(1, version_min=2, version_max=3), is_dialler=True)
+    old = side(hello(2, version_min=1, version_max=21), is_dialler=False)
+    new = side(hello(1, version_min=22, version_max=23), is_dialler=True)
     assert "this node is too old, upgrade it" in meet(new, old)[1]
 
 
