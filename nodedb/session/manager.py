@@ -355,12 +355,11 @@ class SessionManager(NodeServices[SessionContext]):
             server_address=prime.server_address,
             connected_at=prime.backend_start,
             system_user=prime.system_user,
-            gateway_epoch=prime.epoch,
         )
         defaults = {} if state is None else known_here(state.defaults)
         opened = self._open(client, defaults, self.forwarded_leadership, front_end)
         session = self.sessions.forwarded[prime.process_id] = opened.context
-        if prime.epoch and (gateway := prime.state.gateway) is not None:
+        if (gateway := prime.state.gateway) is not None:
             settings = session.settings
             session.gateway = gateway
             settings.given_at_start = dict.fromkeys(gateway.given_at_start)

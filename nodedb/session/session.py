@@ -50,7 +50,7 @@ from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.repeated import RepeatedStatements
 from nodedb.session.request import Request
 from nodedb.session.simple import SimpleQueries
-from nodedb.session.statements.ddl.temporary import ends_here, try_to_drop_temporary
+from nodedb.session.statements.ddl.temporary import try_to_drop_temporary
 from nodedb.session.statements.transaction_control.committing import commit, finish_deferred
 from nodedb.session.statements.utility import columns_of
 from nodedb.txn.encoding.damage import damage_error
@@ -717,7 +717,8 @@ class Session:
             lasted_us = session.now() - session.client.connected_at
             session.block.statistics.end_session(lasted_us, ending)
         session.node.forget(session)
-        if session.leadership.leader_term and ends_here(session):
+        # A forwarded session goes on at its gateway, and so do its temporary objects.
+        if session.leadership.leader_term and session.remote_front_end is None:
             await try_to_drop_temporary(session)
         # Session and parts refer to each other, so what is left waits for the collector, which
         # comes late: it should not be much.

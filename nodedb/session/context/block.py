@@ -45,7 +45,6 @@ from sql.executor.constraints.deferred_checks import Deferrable, DeferredChecks
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Iterable
 
-    from nodedb.kv.log_commands import CompletionRecord
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.kv.replication.write_throttle import Charge
     from nodedb.runtime.waiter import Interrupts, Waiter
@@ -112,7 +111,6 @@ class TransactionBlock:
         "deferred",
         "first_catalog",
         "forwarded_state",
-        "gateway_timestamp",
         "has_snapshot",
         "is_handed_over",
         "is_lost",
@@ -192,11 +190,8 @@ class TransactionBlock:
         self.is_handed_over = False
         """The fast path began the transaction and left its one statement to the ordinary path."""
         self._commit_waiter: Waiter[int] | None = None
-        self.completes: Callable[[], CompletionRecord | None] | None = None
-        """Set while a forwarded request runs that commits by itself, at the end of its batch.
-
-        Gives what is recorded with the commit; None once it has been.
-        """
+        self.completes: object = None
+        """Not None while a forwarded request runs that commits by itself, as its batch ends."""
         self.record_request: Callable[[Transaction], Awaitable[None]] | None = None
         """At a home's leader, adds the record of a forwarded request to what ``commit`` writes."""
         self.shared_snapshot = 0
@@ -211,8 +206,6 @@ class TransactionBlock:
         """Where the transaction reads in the past, at this timestamp; 0: it does not."""
         self.rights_catalog: CatalogSnapshot | None = None
         """A catalog whose privileges all held at that timestamp, if one is known."""
-        self.gateway_timestamp = 0
-        """Its name and snapshot if it may write though another node coordinates; 0: it may not."""
         self.catalog_index = 0
         """The newest catalog change that it has committed."""
         self.may_have_committed = False
@@ -228,9 +221,8 @@ class TransactionBlock:
             transaction.defers = self._defers_index
             if self.charges is not None:
                 transaction.buffer.watch_writes(self.charges)
-            if self.read_timestamp or self.gateway_timestamp:
-                transaction.snapshot = self.read_timestamp or self.gateway_timestamp
-                transaction.is_gateway = self.gateway_timestamp > 0
+            if self.read_timestamp:
+                transaction.snapshot = self.read_timestamp
             self.first_catalog = self._metadata.catalog
             self.started_at = now
             self._unlocked = None
@@ -298,19 +290,10 @@ class TransactionBlock:
             self.transaction.snapshot = timestamp
             self.follow_isolation()
 
-    def write_at_gateway(self, timestamp: int) -> None:
-        """Have the next transaction write rows though another node coordinates.
-
-        Nobody else has the timestamp, and nothing is about to change the tables since
-        (``nodedb.server.older_clusters.central.gateway_transactions``).
-        """
-        assert self.transaction is None
-        self.gateway_timestamp = timestamp
-
     def enter_present(self) -> None:
         """Take back where the next transaction was to begin, if none has."""
         if self.state == "idle":
-            self.read_timestamp = self.gateway_timestamp = 0
+            self.read_timestamp = 0
             self.rights_catalog = None
 
     @property
@@ -320,8 +303,8 @@ class TransactionBlock:
 
     @property
     def is_placed(self) -> bool:
-        """Tell whether the transaction has a timestamp that another node has given."""
-        return self.read_timestamp > 0 or self.gateway_timestamp > 0
+        """Tell whether the transaction reads at a timestamp that was chosen for it."""
+        return self.read_timestamp > 0
 
     def _follow_epoch(self, transaction: Transaction) -> None:
         """Let a transaction that has done nothing go on in another epoch; 40001 for others.
@@ -611,13 +594,10 @@ class TransactionBlock:
                     change = partial(self._catalog_change, overlay)
                     transaction.is_ddl_private = is_private(overlay, self._process_id)
                 has_rows = transaction.has_rows
-                is_numbered_here = (has_rows or change is not None) and not transaction.is_gateway
-                if is_numbered_here and self._manager.timestamps.is_ahead:
+                if (has_rows or change is not None) and self._manager.timestamps.is_ahead:
                     await self._manager.timestamps.ready(self._interrupts)
                 if transaction.epoch != self._manager.epoch:
                     self._follow_epoch(transaction)
-                if self.completes is not None:
-                    transaction.completion = self.completes()
                 for each in attached:
                     await each.foretell(transaction)
                 if has_rows or change or (attached and any(each.has_effects for each in attached)):
@@ -680,8 +660,6 @@ class TransactionBlock:
         """
         assert self.transaction is not None
         try:
-            if self.completes is not None:
-                self.transaction.completion = self.completes()
             if self._metadata.records_changes:
                 list(record_changes(self.transaction, self.overlay, self.origin))
             else:
@@ -777,7 +755,7 @@ class TransactionBlock:
         self.state, self.is_lost = "idle", False
         self.transaction = self.point_store = self._portals.spared = None
         self.started_at = 0
-        self.read_timestamp = self.gateway_timestamp = 0
+        self.read_timestamp = 0
         self.overlay = self.timed_query = self.rights_catalog = None
         self.chosen_time = self.session_time = ""
         if self.deferred.log is not None:

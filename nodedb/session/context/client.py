@@ -33,8 +33,6 @@ class ClientIdentity(NamedTuple):
     """Under protocol 3.2, what a cancel request has to give behind ``secret_key``."""
     system_user: str = ""
     """The method of authentication and the name that it proved; empty for a trusted client."""
-    gateway_epoch: int = 0
-    """Not 0 in an upstream's copy of a session, which goes on at its gateway."""
 
     def has_key(self, secret_key: int, key_tail: bytes) -> bool:
         """Tell whether a cancel request has the whole key, in a time that does not betray it."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from cluster.transport.methods import EXECUTE, EXECUTE_AT_HOME
+from cluster.transport.methods import EXECUTE_AT_HOME
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.peers.message import Prime, encode_prime
 from nodedb.session.peers.retry import Retry
@@ -44,8 +44,6 @@ class Forwarding:
         self.clock = clock
         self.watch = LeadershipWatch(leadership)
         self.retry = Retry(leadership, self.watch, timers, clock)
-        self.batch_count = 0
-        """Batches that the one coordinator of an older cluster has answered."""
         self.older_gate: Callable[..., Any] | None = None
         """Makes the gates of new connections in such a cluster."""
         self.homes: HomeLeaders | None = None
@@ -56,11 +54,11 @@ class Forwarding:
         metadata.on_catalog_change.append(lambda _: self._wake_all())
 
     def open(
-        self, address: str, client: ClientIdentity, state: SessionState, epoch: int = 0
+        self, address: str, client: ClientIdentity, state: SessionState, epoch: int
     ) -> Awaitable[Stream]:
-        """Open a stream to a forwarded session that goes on with a session's state.
+        """Open a stream to an upstream, which goes on with a session's state.
 
-        With this process's ``epoch``, the session is one at a home's leader.
+        ``epoch`` is this process's.
         """
         prime = Prime(
             client.process_id,
@@ -74,8 +72,7 @@ class Forwarding:
             client.system_user,
             hears_effects=True,
         )
-        method = EXECUTE_AT_HOME if epoch else EXECUTE
-        return self.transport.open_stream(address, method, encode_prime(prime))
+        return self.transport.open_stream(address, EXECUTE_AT_HOME, encode_prime(prime))
 
     async def wait_for_catalog(self, index: int, interrupts: Interrupts) -> None:
         """Wait until this node has applied a catalog change, so that its client sees its own.

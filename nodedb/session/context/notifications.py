@@ -18,10 +18,8 @@ with its queue on disk. What waits for a session that ends is dropped with it.
 
 Source: PostgreSQL docs, "NOTIFY", "LISTEN"; its async.c for limits, texts and the order of actions.
 
-Where every process coordinates, a session listens in its own, and delivery goes by way of the
-``Announcer``; each process has a backlog, and the longest counts. Otherwise a session whose
-statements run on another node listens there, by its forwarded session
-(``nodedb.server.older_clusters.forwarding.forwarder``), and ends with that leader.
+In a cluster a session listens in its own process, and delivery goes by way of the ``Announcer``.
+Each process has a backlog, and the longest counts.
 """
 
 from __future__ import annotations

@@ -234,9 +234,9 @@ class CountedStatement(NamedTuple):
     execution: StatementTimes
     rows: int
     since: tuple[int, int] | None = None
-    """As ``StatementCounts.since``. Earlier releases neither send it nor ask for it."""
+    """As ``StatementCounts.since``."""
     reads: tuple[int, int, float] = (0, 0, 0.0)
-    """Rows from the store, bytes from disk, and milliseconds of waiting for those; likewise."""
+    """Rows from the store, bytes from disk, and milliseconds of waiting for those."""
 
 
 class StatementsHistory(NamedTuple):

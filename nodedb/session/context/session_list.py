@@ -47,9 +47,6 @@ class RemoteFrontEnd(FrontEnd, Protocol):
     async def announce_effect(self) -> None:
         """Have the gateway promise not to run the batch again: no rollback undoes what follows."""
 
-    def tell_number(self, number: int) -> None:
-        """Tell the gateway which number the transaction has got, for pg_xact_status."""
-
 
 class ListedSession(ChannelUser, Protocol):
     """What it takes to find the session that works for a client, and to cancel its statement."""
@@ -121,7 +118,7 @@ class SessionList(Generic[SessionT]):
         forwarded = (
             process_id
             for process_id, each in self.forwarded.items()
-            if not each.client.gateway_epoch or each.is_running or each.block.state != "idle"
+            if each.is_running or each.block.state != "idle"
         )
         process_ids = dict.fromkeys((*self.local, *forwarded))
         found = [self.find(process_id) for process_id in process_ids]

@@ -675,7 +675,7 @@ class FastAdmission:
         """Admit a compiled query whose snapshot ``replica_reads.QuerySnapshots`` will give."""
         block = self._block
         if block.state == "idle":
-            return not (block.gateway_timestamp or self._settings.is_snapshot) and self.admit()
+            return not self._settings.is_snapshot and self.admit()
         transaction = block.transaction if self.admit() else None
         return transaction is not None and lock_now(self._session, self._plan, transaction)
 

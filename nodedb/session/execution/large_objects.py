@@ -6,7 +6,6 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE
-from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.execution import as_of, past_rights, serving
 from sql.access.past_reads import past_denied
 from sql.executor.large_objects import ObjectRows
@@ -25,8 +24,6 @@ if TYPE_CHECKING:
 def own_command(session: SessionContext) -> Iterator[None]:
     """Amid a statement, see all that the transaction has written, and be seen by what follows."""
     transaction = session.block.ensure_transaction(session.query_start)
-    if transaction.is_gateway:
-        raise LeaderChanged  # It was let in for one row: the coordinator runs it again.
     transaction.buffer.enter_nested()
     try:
         yield

@@ -51,8 +51,6 @@ async def run_alone(
             session.block.validate()
         except SerializationFailure as error:
             transaction = session.block.transaction
-            if transaction is not None and transaction.is_gateway:
-                raise LeaderChanged from error  # It has one timestamp: the leader runs it again.
             if (
                 session.block.state != "implicit"
                 or transaction is None

@@ -25,10 +25,6 @@ async def wait_until_served(session: SessionContext) -> None:
         is_over = not manager.epoch or (transaction and transaction.epoch != manager.epoch)
         if is_over and transaction not in manager.spared:
             raise LeaderChanged
-        if session.remote_front_end is not None and not session.client.gateway_epoch:
-            # An older cluster's gateway keeps the time limit. A lost lead ends the term above.
-            await session.interrupts.wait(session.leadership.changed())
-            continue
         assert forwarding is not None, "a standalone node may always serve"
         await forwarding.retry.until_served(
             _here_only,

@@ -127,11 +127,7 @@ class FastTableQuery(FastCompiled):
         """Run the plan."""
         session, admission = self.session, self.admission
         block = session.block
-        if (
-            block.state != "idle"
-            or self.manager.coordination is not admission.coordination
-            or block.gateway_timestamp
-        ):
+        if block.state != "idle" or self.manager.coordination is not admission.coordination:
             return FastCompiled.run_with(self, parameters)
         if not (admission.admit() and compiled.is_allowed(session)):
             return None

@@ -18,7 +18,7 @@ To add a request between nodes, take the first of these that fits:
   a new feature of ``cluster.features`` is active.
   ``nodedb.server.member.transactions.room_calls`` is a short example with both ends.
 
-Test it beside an earlier release in ``tests/upgrade``, as ``test_index_statistics.py`` there does.
+Test it beside the previous release in ``tests/upgrade``.
 """
 
 # Nothing that it has called is suspended.

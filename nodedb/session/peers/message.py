@@ -176,7 +176,6 @@ class BlockState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Those that it has locked to read them, in that order."""
     savepoints: list[tuple[str, int, int]] | None = None
     snapshot: BlockSnapshot | None = None
-    """These two are None below cluster version 21."""
 
 
 class ReadingBlock(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -236,7 +235,7 @@ class Prime(msgspec.Struct, frozen=True, gc=False, array_like=True):
     server_address: str = ""
     """Where the client has connected to."""
     epoch: int = 0
-    """The gateway's epoch, if it forwards to a home's leader."""
+    """The gateway's epoch."""
     system_user: str = ""
     hears_effects: bool = False
     """The gateway answers EFFECT frames."""

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
 
 from msgspec.structs import replace
 
-from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.context import holdings
 from nodedb.session.context.api import ResultColumn
 from nodedb.session.context.portals import close_execution
@@ -63,8 +62,6 @@ def as_command(
     stack.checkpoint()
     session = stack.session
     transaction = session.block.ensure_transaction(session.query_start)
-    if transaction.is_gateway:
-        raise LeaderChanged  # It was let in for one row: the coordinator runs it again.
     # The caller's deferrable keys are checked when the caller ends.
     unchecked = {} if transaction.unique_checks is None else transaction.unique_checks.set_aside()
     transaction.buffer.enter_nested()

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final, assert_never
 import msgspec
 
 from nodedb.backup.scheduled.settings import check_backup_text
-from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE, SHARE
+from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.session import state_parts
 from nodedb.session.context import assignment, holdings
 from nodedb.session.context.api import Result, ResultColumn
@@ -372,8 +372,6 @@ async def _lock_table(
     locks = manager.locks
     if not session.settings.is_snapshot:
         session.block.attached.ensure(_ExplicitLocks)
-    if mode >= SHARE:
-        await manager.block_gateway_transactions(transaction)
     for number, name in enumerate(statement.names):
         while True:
             table = _lockable(session, name)

@@ -68,7 +68,6 @@ async def change_catalog(
     overlay = block.ensure_overlay()
     overlay.fetch_ids = partial(_fetch_ids, session)
     environment = environment or SessionDdlEnvironment(session, in_block=in_block)
-    await session.node.transactions.block_gateway_transactions(transaction)
     await constraints.forget_settled(session)
     notice_count = len(session.notices)
     before, rows = overlay.mark(), transaction.mark()

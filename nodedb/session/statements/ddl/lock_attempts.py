@@ -117,7 +117,6 @@ class LockAttempts:
         transaction.lock_timeout_ms, transaction.is_expendable = self._last_ms, True
         claim = claims[0]
         try:
-            await session.node.transactions.block_gateway_transactions(transaction)
             for claim in claims:
                 waited_ms = round((self._clock.monotonic() - self._began) * 1000)
                 transaction.lock_timeout_ms = max(self._last_ms - waited_ms, 1)

@@ -82,15 +82,6 @@ async def drop_temporary(session: SessionContext) -> None:
     await drop_schema(session, schema)
 
 
-def ends_here(session: SessionContext) -> bool:
-    """Tell whether closing this copy of a session is the end of its temporary objects.
-
-    A forwarded session goes on at its gateway, but an older cluster pins it to the coordinator.
-    """
-    is_own = session.remote_front_end is None
-    return is_own or not session.node.transactions.coordination.is_distributed
-
-
 async def try_to_drop_temporary(session: SessionContext) -> None:
     """Drop it and commit, for a session that is over; else ``server.member`` sees to it later."""
     if session.node.metadata.catalog.get(session.database_id) is None:

@@ -97,7 +97,7 @@ class _Sums:
 async def _of_cluster(
     session: SessionContext, oids: tuple[int, ...] = (), *, with_dead: bool
 ) -> _Sums:
-    """Sum up the reports. A node of an earlier release ignores the OIDs and reports all."""
+    """Sum up the reports."""
     sums, database_id = _Sums(), session.database_id
     own = partial(report_objects, database_id=database_id, oids=oids, with_dead=with_dead)
     for report in await reports(session, "objects", own, (database_id, int(with_dead), *oids)):

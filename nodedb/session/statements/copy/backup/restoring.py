@@ -168,7 +168,6 @@ async def _load(session: SessionContext, request: LoadRows) -> None:
     """Put rows into a staging table. 55000 when there is none: the restore was given up."""
     transaction = session.block.ensure_transaction(session.query_start)
     manager = session.node.transactions
-    await manager.block_gateway_transactions(transaction)
     while True:
         staged = staged_tables(session.catalog().all_databases, request.name) or {}
         table = staged.get(request.table_id)

@@ -115,7 +115,6 @@ async def _commit_names(
     transaction.lock_timeout_ms = session.settings.lock_timeout_ms
     transaction.is_expendable = True
     try:
-        await manager.block_gateway_transactions(transaction)
         for table in tables:
             for resource in (table.id, object_resource(table.id)):
                 await manager.table_locks.take(transaction, resource, SHARE_UPDATE_EXCLUSIVE)
