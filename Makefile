@@ -26,7 +26,7 @@ SECONDS ?= 10
 ARGS    ?=
 
 # Passed to `make sim`: how many seeds, from which, on how many cores; or one seed alone. WORLD=transactions
-# runs those over several groups, =placement nodes that come and go, =moves both.
+# runs those over several groups, =placement nodes that come and go, =lives both, with moves and fencing.
 RUNS    ?= 100
 FROM    ?= 1
 JOBS    ?= 1
