@@ -11,43 +11,42 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lib.cluster_process import wait_for
-from tests.lib.node_process import NodeProcess
-from tests.lib.planted_node import forwards_to_itself, program_with
 from tests.lib.raw_client import SYNC, RawClient, bind, execute, parse, query
+from tests.lib.serving_nodes import WAYS, forward_all, serving_node
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
+
+    from tests.lib.node_process import NodeProcess
 
 LIMIT_BYTES = 24_500_000
 VALUE_BYTES = 12_000_000
 
 
-@pytest.fixture(scope="module", params=["served here", "forwarded"])
-def small_node(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[NodeProcess]:
-    """A node that serves its clients itself, or as the leader for a gateway."""
-    store = tmp_path_factory.mktemp("buffers") / "store"
+@pytest.fixture(scope="module", params=WAYS)
+def way(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def small_node(way: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    """A node that serves its clients itself, or is their gateway."""
+    setup = (
+        "CREATE TABLE long (id int PRIMARY KEY, body text);"
+        f"INSERT INTO long VALUES (1, repeat('x', {VALUE_BYTES}))"
+    )
     limit = f"--client-buffer-bytes={LIMIT_BYTES}"
-    node = NodeProcess(store, "--fault-injection", limit, groups="")
-    if request.param == "forwarded":
-        node.program = program_with(forwards_to_itself)
-    try:
-        node.start()
-        with node.connect() as connection:
-            connection.execute("CREATE TABLE long (id int PRIMARY KEY, body text)")
-            connection.execute(f"INSERT INTO long VALUES (1, repeat('x', {VALUE_BYTES}))")
+    with serving_node(way, tmp_path_factory.mktemp("buffers"), setup, limit) as node:
         yield node
-    finally:
-        print(node.log())
-        node.close_connections()
-        node.kill()
 
 
 @pytest.fixture
-def clients(small_node: NodeProcess) -> Iterator[list[RawClient]]:
+def clients(way: str, small_node: NodeProcess) -> Iterator[list[RawClient]]:
     """Some clients, which go after the test; the node holds nothing for them then."""
     made = [RawClient(small_node.host, small_node.port) for _ in range(5)]
+    if way == "forwarded":
+        for client in made:
+            forward_all(small_node, client.simple)
     yield made
     for client in made:
         client.close()
@@ -137,9 +136,7 @@ def test_a_long_parameter_is_refused_with_its_batch(clients: list[RawClient]) ->
     assert client.simple("SELECT 1")[1] == ("D", ("1",))
 
 
-def test_a_long_copy_message_is_refused(
-    clients: list[RawClient], request: pytest.FixtureRequest
-) -> None:
+def test_a_long_copy_message_is_refused(clients: list[RawClient], way: str) -> None:
     client = clients[0]
     client.send(query("COPY long FROM STDIN"))
     assert client.read()[0] == "G"
@@ -148,7 +145,7 @@ def test_a_long_copy_message_is_refused(
     with suppress(ConnectionError):
         client.send(b"d" + struct.pack("!i", len(body) + 4) + body, b"c\0\0\0\x04")
     assert client.read() == ("E", "53200")
-    if "forwarded" not in request.node.name:
-        # Else the leader has got the beginning of the COPY: the session ends with it.
+    if way != "forwarded":
+        # Else the upstream has got the beginning of the COPY: the session ends with it.
         assert client.read() == ("Z", "I")
     assert clients[1].simple("SELECT count(*) FROM long")[1] == ("D", ("1",))

@@ -7,36 +7,33 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.lib.node_process import NodeProcess
-from tests.lib.planted_node import forwards_to_itself, program_with
 from tests.lib.raw_client import RawClient, query
+from tests.lib.serving_nodes import WAYS, forward_all, serving_node
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
     import psycopg
 
+    from tests.lib.node_process import NodeProcess
+
 BOUND_SECONDS = 20.0
 
 
-@pytest.fixture(scope="module", params=["served here", "forwarded"])
-def started(
-    request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[NodeProcess]:
-    """A node that serves its clients itself, or as the leader for a gateway."""
-    node = NodeProcess(tmp_path_factory.mktemp("lost") / "store", "--fault-injection", groups="")
-    if request.param == "forwarded":
-        node.program = program_with(forwards_to_itself)
-    try:
-        node.start()
-        with node.connect() as connection:
-            connection.execute("CREATE TABLE item (id int PRIMARY KEY, note text)")
-            connection.execute("INSERT INTO item VALUES (1, 'a'), (2, 'b')")
+@pytest.fixture(scope="module", params=WAYS)
+def way(request: pytest.FixtureRequest) -> str:
+    return request.param
+
+
+@pytest.fixture(scope="module")
+def started(way: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
+    """A node that serves its clients itself, or is their gateway."""
+    setup = (
+        "CREATE TABLE item (id int PRIMARY KEY, note text);"
+        "INSERT INTO item VALUES (1, 'a'), (2, 'b')"
+    )
+    with serving_node(way, tmp_path_factory.mktemp("lost"), setup) as node:
         yield node
-    finally:
-        print(node.log())
-        node.close_connections()
-        node.kill()
 
 
 @pytest.fixture
@@ -44,6 +41,15 @@ def asked(started: NodeProcess) -> Iterator[NodeProcess]:
     """The node; a test's connections are closed after it."""
     yield started
     started.close_connections()
+
+
+@pytest.fixture
+def client(way: str, asked: NodeProcess) -> RawClient:
+    """The client that goes."""
+    client = RawClient(asked.host, asked.port)
+    if way == "forwarded":
+        forward_all(asked, client.simple)
+    return client
 
 
 def wait_until(watcher: psycopg.Connection, condition: str) -> None:
@@ -76,11 +82,10 @@ STATEMENTS = {
 
 @pytest.mark.parametrize("statement", STATEMENTS.values(), ids=STATEMENTS.keys())
 def test_the_statement_of_a_lost_client_ends_with_its_locks(
-    asked: NodeProcess, statement: str
+    asked: NodeProcess, client: RawClient, statement: str
 ) -> None:
     watcher, holder = asked.connect(), asked.connect(autocommit=False)
     holder.execute("SELECT FROM item WHERE id = 2 FOR UPDATE")
-    client = RawClient(asked.host, asked.port)
     client.simple("SET client_connection_check_interval = '100ms'")
     client.simple("BEGIN")
     client.simple("UPDATE item SET note = 'lost' WHERE id = 1")
@@ -93,10 +98,9 @@ def test_the_statement_of_a_lost_client_ends_with_its_locks(
     assert watcher.execute("SELECT note FROM item WHERE id = 1").fetchone() == ("a",)
 
 
-def test_a_client_that_only_sends_is_lost_too(asked: NodeProcess) -> None:
+def test_a_client_that_only_sends_is_lost_too(asked: NodeProcess, client: RawClient) -> None:
     """While a statement runs nobody reads what comes; PostgreSQL notices all the same."""
     watcher = asked.connect()
-    client = RawClient(asked.host, asked.port)
     client.simple("SET client_connection_check_interval = '100ms'")
     client.send(query("SELECT pg_sleep(600)"))
     wait_until(watcher, activity(client, "state = 'active'"))
@@ -106,9 +110,10 @@ def test_a_client_that_only_sends_is_lost_too(asked: NodeProcess) -> None:
     wait_until(watcher, "NOT " + activity(client, "true"))
 
 
-def test_without_the_setting_a_statement_runs_to_its_end(asked: NodeProcess) -> None:
+def test_without_the_setting_a_statement_runs_to_its_end(
+    asked: NodeProcess, client: RawClient
+) -> None:
     watcher = asked.connect()
-    client = RawClient(asked.host, asked.port)
     with (holder := asked.connect()).transaction():
         holder.execute("LOCK item")  # Otherwise the statement might end before it is seen.
         client.send(query("INSERT INTO item SELECT 10, 'done' FROM pg_sleep(0.5)"))
@@ -118,8 +123,10 @@ def test_without_the_setting_a_statement_runs_to_its_end(asked: NodeProcess) -> 
     assert watcher.execute("DELETE FROM item WHERE id = 10").rowcount == 1
 
 
-def test_tcp_settings_are_those_of_the_socket(asked: NodeProcess) -> None:
+def test_tcp_settings_are_those_of_the_socket(way: str, asked: NodeProcess) -> None:
     connection = asked.connect(options="-c tcp_keepalives_idle=77")
+    if way == "forwarded":
+        forward_all(asked, connection.execute)
 
     def show(name: str) -> str:
         row = connection.execute(f"SHOW {name}").fetchone()

@@ -1,23 +1,12 @@
-"""A node that forwards everything to itself: the whole path of forwarding without a network.
-
-Whatever works on one node has to work like this as well. ``Loopback`` is as much of a transport as
-that takes, with the windows of the real one.
-"""
+"""Streams within one process, with the windows of the real transport."""
 
 from __future__ import annotations
 
 from collections import deque
-from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from cluster.transport.api import Peer, PeerUnavailable, StreamBroken
 from nodedb.runtime.waiter import Runner, Waiter
-from nodedb.server.older_clusters.forwarding.forwarder import CoordinatorForwarder
-from nodedb.server.older_clusters.forwarding.sessions import CoordinatorSessions
-from nodedb.server.older_clusters.forwarding.way import WayToCoordinator
-from nodedb.server.older_clusters.requests.records import RequestRecords
-from nodedb.server.older_clusters.single_group.coordination import SingleGroupCoordination
-from nodedb.txn.leadership import GROUP_WITH_THE_ROWS, AlwaysLeader
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -27,21 +16,6 @@ if TYPE_CHECKING:
 WINDOW_BYTES: Final = 1 << 20
 ADDRESS: Final = "loopback"
 _PEER: Final = Peer(1, "loopback", ADDRESS, 1, 1)
-
-
-class ForwardingLeadership:
-    """Leadership that makes a node treat itself as a remote leader."""
-
-    may_serve: Final = False
-    has_lease: Final = False
-    leader_term: Final = 0
-    may_serve_stale: Final = True
-    awaited: Final = GROUP_WITH_THE_ROWS
-    leader_address: Final = ADDRESS
-
-    def changed(self) -> Waiter[None]:
-        """Return a waiter that is never done."""
-        return Waiter()
 
 
 class LoopbackStream:
@@ -142,12 +116,14 @@ class Loopback:
         self._handlers[address] = handler
 
     def lose(self, address: str) -> None:
-        """Lose an address with all its streams."""
+        """Lose an address with all streams from and to it."""
         self._handlers.pop(address, None)
         for stream in self._streams.pop(address, []):
             stream.abort("connection lost")
 
-    async def open_stream(self, address: str, method: int, payload: bytes) -> Stream:
+    async def open_stream(
+        self, address: str, method: int, payload: bytes, opener: Peer = _PEER
+    ) -> Stream:
         """Open a stream. Raises PeerUnavailable."""
         del method
         handler = self._handlers.get(address)
@@ -155,29 +131,16 @@ class Loopback:
             raise PeerUnavailable(f"{address} cannot be reached")
         near, far = LoopbackStream(), LoopbackStream()
         near.other, far.other = far, near
-        streams = self._streams.setdefault(address, [])
-        streams.append(far)
+        for each in (address, opener.address):
+            self._streams.setdefault(each, []).append(far)
 
         def ended(error: BaseException | None) -> None:
-            if far in streams:
-                streams.remove(far)
             if error is not None:
                 far.abort(str(error))
             far.finish()
 
         async def run() -> None:
-            await handler(_PEER, payload, far)
+            await handler(opener, payload, far)
 
         Runner(run(), ended).step()
         return near
-
-
-def forward_to_itself(node, settings) -> None:
-    """Make a standalone node both the gateway and the coordinator of an older cluster."""
-    loopback, manager = Loopback(), node.transactions
-    requests = RequestRecords(manager)
-    manager.use(SingleGroupCoordination(manager, node.metadata, requests))
-    node.forward_by(ForwardingLeadership(), loopback, AlwaysLeader())
-    way = WayToCoordinator(node.forwarding, requests)
-    node.forwarding.older_gate = partial(CoordinatorForwarder, way)
-    loopback.serve(ADDRESS, CoordinatorSessions(node, settings, way).serve)

@@ -35,21 +35,6 @@ def _replace(module: str, name: str, make) -> None:
     setattr(owner, name, make(getattr(owner, name)))
 
 
-def forwards_to_itself():
-    """A standalone node sends every batch to itself, as a gateway does to an older cluster's leader."""
-    sys.path.append(str(Path(__file__).parents[2]))
-    from tests.lib.loopback import forward_to_itself
-
-    def forwarding(start_sql):
-        async def start(node):
-            forward_to_itself(node.sessions, node._sql_settings())
-            await start_sql(node)
-
-        return start
-
-    _replace("server.node.node", "NodeServer._start_sql", forwarding)
-
-
 def program_with(*changes) -> list[str]:
     """Return the ``nodedb`` command with some of these functions applied."""
     return [sys.executable, "-P", __file__, ",".join(change.__name__ for change in changes)]

@@ -25,3 +25,9 @@ def world() -> World:
 def client(world: World) -> Client:
     """A client of the second node, which leads nothing."""
     return world.client()
+
+
+@pytest.fixture
+def pinned(client: Client) -> Client:
+    """The same client, once every batch of it goes to the first node."""
+    return client.pin()

@@ -1,8 +1,8 @@
-"""Gateways and forwarded sessions in one process; the test controls the clock and leadership.
+"""Gateways and upstreams in one process; the test controls the clock, the losses and the elections.
 
-All nodes of a ``World`` share one data group, as if replication took no time; each has sessions,
-locks names and listeners of its own. Losing a node breaks its streams, which rolls back what its
-forwarded sessions had open. A client speaks the protocol and gets its answers as short texts::
+A ``World`` is a cluster of three members (``tests.lib.memory_member``) with one data group. The first
+leads it, so it is the upstream of the others' sessions. Followers do not read, as in a cluster whose
+gateways have no replica. A client speaks the protocol and gets its answers as short texts::
 
     client.run("SELECT 1")          ["T", "D 1", "C SELECT 1", "Z I"]
 """
@@ -11,122 +11,77 @@ from __future__ import annotations
 
 import struct
 from functools import partial
-from typing import TYPE_CHECKING, Any, cast
+from math import inf
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogCommand, encode_command
-from cluster.transport.api import CallUnanswered, Peer, PeerHealth, PeerUnavailable
-from nodedb.pgwire.config import PgWireSettings
+from cluster.transport.methods import CANCEL, PING, STATUS
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.handshake import Door
 from nodedb.pgwire.messages.errors import FatalError
 from nodedb.runtime.waiter import Waiter
-from nodedb.server.member.monitoring.activity import Activity
-from nodedb.server.older_clusters.forwarding.forwarder import CoordinatorForwarder
-from nodedb.server.older_clusters.forwarding.sessions import CoordinatorSessions
-from nodedb.server.older_clusters.forwarding.way import WayToCoordinator
-from nodedb.server.older_clusters.requests.records import RequestRecords
-from nodedb.server.older_clusters.single_group.coordination import SingleGroupCoordination
-from nodedb.session.manager import SessionManager
-from sql.ddl.databases.bootstrap import bootstrap_catalog
-from sql.system_catalogs import virtual_tables
-from tests.lib.fake_cluster import FakeView, node_status
-from tests.lib.loopback import Loopback
-from tests.unit.nodedb.txn.simulation import SimulatedNode
+from nodedb.txn.liveness.leases import LEASE_SECONDS
+from tests.lib.instant_network import Network
+from tests.lib.memory_member import GROUPS, RAFT, MemoryMember, first_command
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
-    from cluster.transport.api import Stream, Transport
+    from nodedb.pgwire.home_sessions import HomeSession
     from sql.errors import SqlError
 
 SYNC = b"S\0\0\0\x04"
 FLUSH = b"H\0\0\0\x04"
 COPY_DONE = b"c\0\0\0\x04"
+NODE_IDS = 1, 2, 3
+MOMENT_SECONDS = 0.01
+"""Enough for an idle cluster to renew its leases."""
 
 
-class ScriptedLeadership:
-    """Says what the test has set, and tells whoever asked to be told of changes."""
+class Server(MemoryMember):
+    """One node, with the front end of its clients."""
 
-    def __init__(self, *, may_serve: bool = False, leader_address: str | None = None) -> None:
-        self.may_serve = may_serve
-        self.leader_term = int(may_serve)
-        self.leader_address = leader_address
-        self.may_serve_stale = True
-        self.awaited = "Group 1"
-        self._waiters: list[Waiter[None]] = []
-
-    @property
-    def has_lease(self) -> bool:
-        return self.may_serve
-
-    def changed(self) -> Waiter[None]:
-        waiter: Waiter[None] = Waiter()
-        self._waiters.append(waiter)
-        return waiter
-
-    def change(self, leader_address: str | None, *, may_serve: bool = False) -> None:
-        self.leader_address = leader_address
-        self.may_serve = may_serve
-        self.leader_term = int(may_serve)
-        waiters, self._waiters = self._waiters, []
-        for waiter in waiters:
-            waiter.set_result(None)
-
-
-class Server:
-    """One node: its sessions, and its forwarded sessions under ``address``."""
-
-    def __init__(self, world: World, node_id: int, leadership: ScriptedLeadership) -> None:
-        self.address = f"node{node_id}"
-        self.leadership = leadership
-        self.settings = PgWireSettings()
-        node = world.node
-        self.manager = SessionManager(
-            transactions=node.transactions,
-            metadata=node.metadata,
-            virtual_tables=virtual_tables(),
-            timers=node.timers,
-            clock=node.timers,
-            make_scram_secret=lambda text, **_: text,
-            collect_garbage=_nothing,
-            defaults={},
-            node_id=node_id,
-            rpc_address=self.address,
-            connections_max=100,
-        )
-        self.manager.forward_by(leadership, cast("Transport", world.network))
+    def __init__(self, network: Network, node_id: int) -> None:
+        super().__init__(network, node_id, NODE_IDS, {"nodedb.replica_reads": "off"})
         self.manager.sessions.front_end = self
-        way = WayToCoordinator(self.manager.forwarding, world.requests)
-        self.manager.forwarding.older_gate = partial(CoordinatorForwarder, way)
-        self.manager.stale_reads.without_leader = world.coordination.without_leader
-        self.forwarded_sessions = CoordinatorSessions(self.manager, self.settings, way)
         self.clients: dict[int, Client] = {}
         self.client_options: dict[int, tuple[int, dict[str, int]]] = {}
-        self.is_frozen = False
-        self._thaw: list[Waiter[None]] = []
-        world.network.serve(self.address, self._serve)
+        self._may_renew: Waiter[None] = Waiter()
+        self._may_renew.set_result(None)
+        self._take_lease, self.liveness._take_lease = self.liveness._take_lease, self._renew
 
-    async def _serve(self, peer: Peer, payload: bytes, stream: Stream) -> None:
-        await self.forwarded_sessions.serve(peer, payload, FreezableStream(self, stream))
+    @property
+    def forwarded_count(self) -> int:
+        """How many batches of its clients upstreams have answered."""
+        return self.manager.forwarding.homes.sent_count
+
+    def lose_lease(self) -> None:
+        """Have the epoch lease run out now, and stay out until ``regain_lease``."""
+        self.liveness._fresh_until = self.liveness._lease_until = -inf
+        self._may_renew = Waiter()
+
+    def regain_lease(self) -> None:
+        self._may_renew.set_result(None)
+
+    async def _renew(self) -> bool:
+        await self._may_renew
+        return await self._take_lease()
+
+    def end_epoch(self) -> None:
+        """End the epoch with all its transactions, as a fence does. The node then gets a new one."""
+        self.liveness.give_up()
 
     def freeze(self) -> None:
         """Say nothing and hear nothing from now on, as a process that was stopped."""
-        self.is_frozen = True
+        self.timers.is_frozen = True
 
     def thaw(self) -> None:
-        self.is_frozen = False
-        waiters, self._thaw = self._thaw, []
-        for waiter in waiters:
-            waiter.set_result(None)
+        self.timers.thaw()
 
-    async def wait_for_thaw(self) -> None:
-        while self.is_frozen:
-            waiter: Waiter[None] = Waiter()
-            self._thaw.append(waiter)
-            await waiter
+    def mute(self) -> None:
+        """Go on with everything, but have the answers to gateways get lost."""
+        self.transport.is_mute = True
 
     # nodedb.session.context.session_list.LocalFrontEnd
 
@@ -152,50 +107,26 @@ class Server:
         return None
 
 
-class FreezableStream:
-    """A forwarded session's end of a stream, which stands still while its node is frozen."""
-
-    def __init__(self, server: Server, stream: Stream) -> None:
-        self._server = server
-        self._stream = stream
-
-    async def send(self, chunk: bytes) -> None:
-        await self._server.wait_for_thaw()
-        await self._stream.send(chunk)
-
-    def try_send(self, chunk: bytes) -> bool:
-        return not self._server.is_frozen and self._stream.try_send(chunk)
-
-    async def receive(self, _take=None) -> bytes | None:
-        chunk = await self._stream.receive()
-        await self._server.wait_for_thaw()
-        return chunk
-
-    def finish(self) -> None:
-        self._stream.finish()
-
-    def abort(self, reason: str) -> None:
-        self._stream.abort(reason)
-
-
 class World:
-    """Three nodes; the first leads, as far as the second, the gateway, knows."""
+    """Three nodes, of which the first leads."""
 
     def __init__(self) -> None:
-        self.node = SimulatedNode()
-        command = CatalogCommand(bootstrap_catalog("").encode())
-        self.node.replicator.propose(METADATA_GROUP, encode_command(command), command)
-        self.node.timers.run()
-        manager = self.node.transactions
-        self.requests = RequestRecords(manager)
-        self.coordination = SingleGroupCoordination(manager, self.node.metadata, self.requests)
-        manager.use(self.coordination)
-        self.network = Loopback()
-        self.servers = [
-            Server(self, 1, ScriptedLeadership(may_serve=True)),
-            Server(self, 2, ScriptedLeadership(leader_address="node1")),
-            Server(self, 3, ScriptedLeadership(leader_address="node1")),
-        ]
+        self.network = Network()
+        self.servers = [Server(self.network, node_id) for node_id in NODE_IDS]
+        self.network.seconds = (
+            RAFT.silence_seconds
+        )  # A replica that has just started does not vote.
+        self._campaign(self.upstream)
+        self.upstream.leadership.propose(first_command(NODE_IDS))
+        self.wait_for(lambda: all(each.metadata.cluster.groups for each in self.servers))
+        for server in self.servers:
+            server.groups.start()
+        self.wait_for(lambda: all(each.serving.may_serve for each in self.servers))
+
+    @property
+    def upstream(self) -> Server:
+        """The node that leads at first."""
+        return self.servers[0]
 
     @property
     def gateway(self) -> Server:
@@ -206,26 +137,46 @@ class World:
         return Client(self, self.servers[number - 1], parameters)
 
     def run(self) -> None:
-        self.node.timers.run()
+        """Let everything happen that needs no time."""
+        self.network.run()
 
     def advance(self, seconds: float) -> None:
-        """Let time pass in steps that no timer notices."""
-        for _ in range(round(seconds / 0.01)):
-            self.node.timers.advance(0.01)
+        self.network.advance(seconds)
+
+    def wait_for(self, condition: Callable[[], object], seconds: float = 20.0) -> None:
+        """Let time pass until something is so."""
+        deadline = self.network.seconds + seconds
+        self.run()
+        while not condition():
+            assert self.network.seconds < deadline, f"not so after {seconds} s"
+            self.advance(0.01)
 
     def lose(self, number: int) -> None:
-        """Lose a node with all that its forwarded sessions had open."""
-        server = self.servers[number - 1]
-        server.leadership.change(None)
-        self.network.lose(server.address)
+        """Kill a node. If it has led, nobody does until ``elect``."""
+        self.servers[number - 1].transport.close()
         self.run()
 
+    def go_without_leader(self) -> None:
+        """Kill the first node, and wait until the others' leases have run out."""
+        self.lose(1)
+        self.advance(LEASE_SECONDS)
+
     def elect(self, number: int) -> None:
-        """Have a node lead, and all of them know."""
-        for server in self.servers:
-            is_leader = server is self.servers[number - 1]
-            server.leadership.change(None if is_leader else f"node{number}", may_serve=is_leader)
-        self.run()
+        """Have a node lead. That takes about a second if the leader cannot hand over."""
+        elected = self.servers[number - 1]
+        running = [each for each in self.servers if not each.timers.is_frozen]
+        for server in running:
+            server.replicator.wake_all()
+            for group_id in filter(server.leads, GROUPS):
+                server.replicator.transfer_leadership(group_id, number)
+        self._campaign(elected)
+        self.wait_for(lambda: elected.leadership.may_serve)
+        self.wait_for(lambda: all(each.serving.may_serve for each in running))
+
+    def _campaign(self, server: Server) -> None:
+        server.links.may_campaign = True
+        self.wait_for(lambda: all(map(server.leads, GROUPS)))
+        server.links.may_campaign = False
 
 
 class Client:
@@ -261,10 +212,33 @@ class Client:
         server.clients[self.process_id] = self
 
     def send(self, *messages: bytes) -> list[str]:
-        """Send, let everything happen that needs no time, and return what was answered."""
+        """Send, let a moment pass, and return what was answered."""
         self.connection.receive(b"".join(messages))
-        self.world.run()
+        self.world.advance(MOMENT_SECONDS)
         return self.take()
+
+    def forward(self, *messages: bytes | str) -> list[str]:
+        """Send one batch or query, which an upstream has to answer at once."""
+        before = self.server.forwarded_count
+        answers = self.send(*(query(each) if type(each) is str else each for each in messages))
+        assert self.server.forwarded_count == before + 1, f"not forwarded: {answers}"
+        return answers
+
+    def begin_there(self, *messages: bytes | str) -> None:
+        """Send one batch or query, which has to reach the first node and stay without an answer."""
+        assert self.send(*(query(each) if type(each) is str else each for each in messages)) == []
+        assert self.upstream_session.is_in_batch
+
+    @property
+    def upstream_session(self) -> HomeSession:
+        """Its session's copy at the first node."""
+        return self.world.upstream.home_sessions.sessions[self.process_id]
+
+    def pin(self, table: str = "t") -> Client:
+        """Tie the session to its upstream with a held cursor, so that every batch is forwarded."""
+        self.forward(f"BEGIN; SELECT FROM {table} FOR KEY SHARE")
+        self.forward("DECLARE pin CURSOR WITH HOLD FOR SELECT 1; COMMIT")
+        return self
 
     def run(self, text: str) -> list[str]:
         return self.send(query(text))
@@ -272,6 +246,17 @@ class Client:
     def rows(self, text: str) -> list[str]:
         """Run a query and return its rows."""
         return [answer[2:] for answer in self.run(text) if answer.startswith("D ")]
+
+    def answers(self, seconds: float = 20.0) -> list[str]:
+        """Let time pass until a batch or the session has ended, and return what was answered."""
+        answers: list[str] = []
+
+        def has_ended() -> bool:
+            answers.extend(self.take())
+            return self.is_closed or any(each[0] == "Z" for each in answers)
+
+        self.world.wait_for(has_ended, seconds)
+        return answers
 
     def leave(self) -> None:
         """Vanish."""
@@ -303,10 +288,6 @@ class Client:
 
     def close(self) -> None:
         self.is_closed = True
-
-
-async def _nothing() -> None:
-    pass
 
 
 def _shown(tag: str, body: bytes) -> str:
@@ -369,52 +350,19 @@ def copy_data(text: str) -> bytes:
 
 
 class Calls:
-    """Calls from any node to any other, in place of the transport; ``answers`` as they went."""
+    """Notes the calls about sessions that the nodes answer from now on."""
 
     def __init__(self, world: World) -> None:
-        self.silent: set[str] = set()
-        """Who hears nothing: calls end after their time."""
-        self.lost: set[str] = set()
-        self.handlers: dict[tuple[str, int], Callable[[Peer, bytes], Awaitable[bytes]]] = {}
-        self.answers: list[Any] = []
         self.called: list[tuple[str, int]] = []
-        self.health: list[PeerHealth] = []
-        self.activities: list[Activity] = []
-        self.timers = world.node.timers
-        nodes = [
-            node_status(number, rpc_address=server.address)
-            for number, server in enumerate(world.servers, 1)
-        ]
-        for number, server in enumerate(world.servers, 1):
-            server.manager.cluster = FakeView(number, node_list=nodes)
-            addresses = {number: server.address for number, server in enumerate(world.servers, 1)}
-            transport = cast("Transport", CallEnd(self, server))
-            self.activities.append(Activity(server.manager, transport, addresses.get, {}))
+        self.answers: list[Any] = []
+        for server in world.servers:
+            handlers = server.transport.calls
+            for method in (CANCEL, PING, STATUS):
+                handlers[method] = partial(self._answer, (server.address, method), handlers[method])
 
-
-class CallEnd:
-    """One node's side of ``Calls``."""
-
-    def __init__(self, calls: Calls, server: Server) -> None:
-        self._calls = calls
-        self._address = server.address
-
-    def on_call(self, method: int, handler: Callable[[Peer, bytes], Awaitable[bytes]]) -> None:
-        self._calls.handlers[self._address, method] = handler
-
-    def health(self) -> list[PeerHealth]:
-        return self._calls.health
-
-    async def call(self, address: str, method: int, payload: bytes, seconds: float) -> bytes:
-        calls = self._calls
-        if address in calls.lost:
-            raise PeerUnavailable("connection refused")
-        if address in calls.silent:
-            late: Waiter[bytes] = Waiter()
-            error = CallUnanswered(f"no answer within {seconds:g} s")
-            calls.timers.later(seconds, lambda: late.set_error(error))
-            return await late
-        calls.called.append((address, method))
-        answer = await calls.handlers[address, method](Peer(1, "c", self._address, 1, 1), payload)
-        calls.answers.append(msgspec.msgpack.decode(answer))
+    async def _answer(self, call: tuple[str, int], handler: Any, peer: Any, data: bytes) -> bytes:
+        self.called.append(call)
+        answer = await handler(peer, data)
+        if call[1] != PING:
+            self.answers.append(msgspec.msgpack.decode(answer))
         return answer

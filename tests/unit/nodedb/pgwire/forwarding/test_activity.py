@@ -2,7 +2,6 @@
 
 from typing import Any
 
-import msgspec
 import pytest
 from forwarding_world import SYNC, Calls, Client, World, bind, execute, parse
 
@@ -26,13 +25,15 @@ def shown(client: Client, text: str = ALL) -> dict[int, list[str]]:
     return {int(row[0]): row[1:] for row in rows}
 
 
-def test_each_session_once_whoever_works_for_it(world: World, calls: Calls) -> None:
+def test_each_session_once_whoever_works_for_it(world: World) -> None:
     idle, busy, local, asking = world.client(2), world.client(2), world.client(3), world.client(3)
     idle.run("SELECT * FROM t")
     busy.run("BEGIN")
     busy.run("UPDATE t SET b = 'z' WHERE a = 1")
     blocked = world.client(3)
     blocked.run("UPDATE t SET b = 'y' WHERE a = 1")
+    assert busy.upstream_session.is_busy
+    assert blocked.upstream_session.is_busy
     local.run("SELECT pg_sleep(60)")
     expected = {
         idle.process_id: ["idle", "ClientRead", "SELECT * FROM t"],
@@ -47,7 +48,6 @@ def test_each_session_once_whoever_works_for_it(world: World, calls: Calls) -> N
     for client in (asking, world.client(1), world.client(2)):
         found = shown(client)
         assert {pid: found.get(pid) for pid in expected} == expected
-    # What is asked at the leader, for it has the locks, is the same.
     waits = (
         "SELECT pid, state, wait_event, pg_blocking_pids(pid) FROM pg_stat_activity "
         "WHERE cardinality(pg_blocking_pids(pid)) > 0"
@@ -61,80 +61,78 @@ def test_each_session_once_whoever_works_for_it(world: World, calls: Calls) -> N
 
 
 @pytest.mark.parametrize("at", [1, 2])
+@pytest.mark.parametrize("text", ["SELECT b FROM t", "UPDATE t SET b = 'z'"])
 def test_a_client_is_idle_after_a_statement_that_took_the_fast_path(
-    world: World, calls: Calls, at: int
+    world: World, at: int, text: str
 ) -> None:
     """Drivers send Parse each time; the second time its plan is known."""
     client, asking = world.client(at), world.client(3)
     for state in ("idle", "idle in transaction"):
         for _ in range(3):
-            client.send(parse("SELECT b FROM t WHERE a = $1"), bind("1"), execute(), SYNC)
+            client.send(parse(f"{text} WHERE a = $1"), bind("1"), execute(), SYNC)
             assert shown(asking)[client.process_id][:2] == [state, "ClientRead"]
         client.run("BEGIN")
 
 
-def test_a_node_that_does_not_answer_is_named_and_left_out(world: World, calls: Calls) -> None:
+def test_a_node_that_does_not_answer_is_named_and_left_out(world: World) -> None:
     asking, there, gone = world.client(3), world.client(2), world.client(1)
-    calls.lost.add("node1")
-    answers = asking.run(ALL)
-    warning = "N WARNING 01000 node 1 at node1 does not answer: its sessions are not shown"
-    assert answers.count(warning) == 1
-    assert not [a for a in answers if a.startswith(f"D {gone.process_id},")]
-    assert [a for a in answers if a.startswith(f"D {there.process_id},")]
-    calls.silent |= {"node1", "node2"}
-    calls.lost.clear()
+    world.upstream.freeze()
+    world.gateway.freeze()
     assert asking.run(ALL) == []
     world.advance(1.05)
     answers = asking.take()
+    warning = "N WARNING 01000 node 1 at node1 does not answer: its sessions are not shown"
     assert [a for a in answers if a.startswith("N ")] == [
         warning,
         warning.replace("1 at node1", "2 at node2"),
     ]
     assert [a for a in answers if a.startswith(f"D {asking.process_id},")]
+    world.gateway.thaw()
+    world.lose(1)
+    answers = asking.run(ALL)
+    assert answers.count(warning) == 1
+    assert not [a for a in answers if a.startswith(f"D {gone.process_id},")]
+    assert [a for a in answers if a.startswith(f"D {there.process_id},")]
 
 
-def test_waiting_for_the_others_can_be_cancelled(world: World, calls: Calls) -> None:
+def test_waiting_for_the_others_can_be_cancelled(world: World) -> None:
     asking = world.client(3)
-    calls.silent.add("node2")
+    world.gateway.freeze()
     asking.run(ALL)
     asking.session.context.cancel()
     world.run()
     assert asking.take()[0].startswith("E ERROR 57014")
 
 
-def test_who_has_left_is_not_asked(world: World, calls: Calls) -> None:
+def test_who_has_left_is_not_asked(world: World) -> None:
     asking = world.client(3)
-    calls.lost.add("node1")
-    view: Any = world.servers[2].manager.cluster
-    view.node_list[0] = view.node_list[0]._replace(liveness="left")
-    assert not [a for a in asking.run(ALL) if a.startswith("N ")]
+    world.lose(1)
+    asking.server.states[1] = "left"
+    answers = asking.run(ALL)
+    assert answers[-1] == "Z I"
+    assert not [a for a in answers if a.startswith("N ")]
 
 
 def test_only_lost_peers_that_may_live_are_tried(world: World, calls: Calls) -> None:
-    async def pong(_peer: Peer, _payload: bytes) -> bytes:
-        return msgspec.msgpack.encode("pong")
+    server = world.servers[2]
 
-    calls.handlers["node1", PING] = calls.handlers["node2", PING] = pong
+    def tried(health: PeerHealth) -> list[tuple[str, int]]:
+        server.transport.peer_health, calls.called = [health], []
+        server.activity.try_lost_peers()
+        world.run()
+        return calls.called
+
     lost = PeerHealth("node1", 1, "closed", 1, None, "the peer closed the connection")
-    for health, expected in (
-        (lost, [("node1", PING)]),
-        (lost._replace(circuit="half-open"), [("node1", PING)]),
-        (lost._replace(circuit="OPEN"), []),  # The reachability driver's.
-        (lost._replace(is_connected=True), []),
-        (lost._replace(failures=0), []),
-        (lost._replace(address="stranger"), []),
-    ):
-        calls.health, calls.called = [health], []
-        calls.activities[2].try_lost_peers()
-        assert calls.called == expected
-    view: Any = world.servers[2].manager.cluster
-    view.node_list[0] = view.node_list[0]._replace(liveness="dead")
-    calls.health, calls.called = [lost], []
-    calls.activities[2].try_lost_peers()
-    assert calls.called == []
+    assert tried(lost) == tried(lost._replace(circuit="half-open")) == [("node1", PING)]
+    assert tried(lost._replace(circuit="OPEN")) == []  # The reachability driver's.
+    assert tried(lost._replace(is_connected=True)) == []
+    assert tried(lost._replace(failures=0)) == []
+    assert tried(lost._replace(address="stranger")) == []
+    server.states[1] = "dead"
+    assert tried(lost) == []
 
 
-def test_others_statements_are_hidden(world: World, calls: Calls) -> None:
+def test_others_statements_are_hidden(world: World) -> None:
     world.client(1).run("CREATE ROLE nobody LOGIN")
     asked, asking = world.client(2), world.client(3, user="nobody", database="nodedb")
     asked.run("SELECT 1")
@@ -154,7 +152,7 @@ def test_the_functions_below_the_view_ask_once(world: World, calls: Calls) -> No
     assert len(calls.answers) == 2, "one report of each other node"
 
 
-def test_statistics_of_databases_add_up(world: World, calls: Calls) -> None:
+def test_statistics_of_databases_add_up(world: World) -> None:
     text = (
         "SELECT numbackends, sessions, xact_commit FROM pg_stat_database WHERE datname = 'nodedb'"
     )
@@ -169,7 +167,7 @@ def test_statistics_of_databases_add_up(world: World, calls: Calls) -> None:
     ) == ["4"]
 
 
-def test_requests_by_vshard_add_up(world: World, calls: Calls) -> None:
+def test_requests_by_vshard_add_up(world: World) -> None:
     """By whatever way a row is reached: simple, prepared, on the fast path, forwarded."""
     text = (
         "SELECT vshard_id, requests_total, qps > 0, p99_latency_ms IS NOT NULL "
@@ -201,7 +199,7 @@ def test_requests_by_vshard_add_up(world: World, calls: Calls) -> None:
     assert asking.rows(text.replace("qps > 0", "qps"))[0].split(",")[2:] == ["0", "f"]
 
 
-def test_reports_are_bounded(world: World, calls: Calls, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_reports_are_bounded(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("nodedb.session.statements.views.activity_rows.SESSIONS_MAX", 3)
     clients = [world.client(2) for _ in range(5)]
     answers = world.client(3).run(ALL)
@@ -210,8 +208,8 @@ def test_reports_are_bounded(world: World, calls: Calls, monkeypatch: pytest.Mon
     assert "N WARNING 01000 2 more sessions of node 2 are not shown" in answers
 
 
-def test_a_report_nobody_has(calls: Calls) -> None:
-    handler: Any = calls.handlers["node2", STATUS]
+def test_a_report_nobody_has(world: World) -> None:
+    handler: Any = world.gateway.transport.calls[STATUS]
     for payload in (b"", b"\xff", b"secrets"):
         with pytest.raises(RemoteError):
             Task(handler(Peer(1, "c", "node1", 1, 1), payload)).result()

@@ -28,18 +28,22 @@ at_both = pytest.mark.parametrize("node", [1, 2], ids=["at the leader", "forward
 
 
 def set_lease(world: World, *, is_valid: bool) -> None:
-    """Have the leader's lease lapse or return, which ends no term."""
-    leadership = world.servers[0].leadership
+    """Have the first node's lease lapse or return, which ends no epoch."""
     if is_valid:
-        leadership.change(None, may_serve=True)
-        world.run()
+        world.upstream.regain_lease()
+        world.advance(0.1)
     else:
-        leadership.may_serve = False
+        world.upstream.lose_lease()
 
 
 def holder(world: World, node: int, text: str) -> Client:
     client = world.client(node)
     client.send(parse("SELECT 1", "p"), SYNC)
+    if node == 2 and text.startswith("BEGIN"):
+        client.forward("BEGIN; SELECT FROM t FOR KEY SHARE")
+        text = text.removeprefix("BEGIN; ")
+    elif node == 2:
+        client.pin()  # Or the gateway would hold it.
     client.run(text)
     for _ in range(3):  # The fast path learns the packet.
         client.send(*PINGS["prepared"])
@@ -80,9 +84,8 @@ def test_a_statement_that_ends_after_the_lease_is_not_answered(world: World, nod
     assert client.take()[-1] == "Z I"
 
 
-def end_term(world: World, _client: Client) -> None:
-    world.node.transactions.end_epoch()
-    world.servers[0].leadership.change(None)
+def end_epoch(world: World, _client: Client) -> None:
+    world.upstream.end_epoch()
     world.run()
 
 
@@ -93,7 +96,7 @@ def wait_in_vain(world: World, client: Client) -> None:
 
 
 @at_both
-@pytest.mark.parametrize("lose", [end_term, wait_in_vain])
+@pytest.mark.parametrize("lose", [end_epoch, wait_in_vain])
 @pytest.mark.parametrize("is_idle", [True, False])
 @pytest.mark.parametrize("text", HOLDINGS[::2])
 def test_a_session_that_may_have_lost_its_locks_is_ended(
@@ -107,6 +110,9 @@ def test_a_session_that_may_have_lost_its_locks_is_ended(
     answers = client.take()
     if node == 2 and "xact" in text and not is_idle:
         assert [each[:13] for each in answers] == ["E ERROR 40001", "Z E"]
+    elif node == 2 and not is_idle:  # The gateway does not know that the query only reads.
+        assert answers == [LEADER_LOST.replace("57P01", "40003")]
+        assert client.is_closed
     else:
         assert answers in ([OUT_OF_REACH], [LEADER_LOST])
         assert client.is_closed
@@ -141,7 +147,7 @@ def test_a_session_that_holds_nothing_is_not_guarded(world: World, text: str) ->
 
 def test_a_gateway_ends_an_idle_holder_whose_leader_is_silent(world: World) -> None:
     client = holder(world, 2, HOLDINGS[0])
-    world.servers[0].freeze()
+    world.upstream.freeze()
     world.advance(6)
     assert client.take() == [LEADER_LOST]
 

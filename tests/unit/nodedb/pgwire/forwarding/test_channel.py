@@ -6,10 +6,9 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from cluster.transport.api import PeerUnavailable
 from nodedb.pgwire.forwarding.channel import QUEUE_BYTES_HIGH, Channel
 from nodedb.runtime.waiter import Waiter
-from tests.lib.loopback import ADDRESS, WINDOW_BYTES, ForwardingLeadership, Loopback
+from tests.lib.loopback import ADDRESS, WINDOW_BYTES, Loopback
 from tests.unit.nodedb.txn.simulation import Task
 
 if TYPE_CHECKING:
@@ -195,11 +194,3 @@ def test_an_owner_that_fails_loses_its_stream_and_nothing_else() -> None:
     world.near.send(b"one")
     assert world.owner.log == ["broken: internal error"]
     assert world.far_owner.log == ["chunk one", "broken: a bug"]
-
-
-def test_a_node_that_forwards_to_itself_never_serves() -> None:
-    leadership = ForwardingLeadership()
-    assert not leadership.may_serve
-    assert leadership.leader_address == ADDRESS
-    with pytest.raises(PeerUnavailable):
-        Task(Loopback().open_stream(ADDRESS, 1, b"")).result()

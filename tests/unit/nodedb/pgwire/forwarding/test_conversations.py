@@ -1,4 +1,4 @@
-"""Random conversations: who talks to a gateway hears what who talks to the leader hears."""
+"""Random conversations: a client of a gateway hears what a client of the leader hears."""
 
 from random import Random
 
@@ -11,7 +11,7 @@ from tests.fuzz.stream_bytes import BytesGenerator
 SEED = 20240521
 
 
-def talk(number: int, pieces: list[bytes]) -> tuple[list[str], bool]:
+def talk(number: int, pieces: list[bytes], *, is_pinned: bool = False) -> tuple[list[str], bool]:
     """Talk to a node of a new world until the client has said it all; returns what it heard."""
     world = World()
     bootstrap_node = world.client(1)
@@ -19,6 +19,8 @@ def talk(number: int, pieces: list[bytes]) -> tuple[list[str], bool]:
     bootstrap_node.run("INSERT INTO fuzz_t VALUES (1, 'one'), (2, 'two')")
     bootstrap_node.leave()
     client = world.client(number)
+    if is_pinned:
+        client.pin("fuzz_t")
     answers: list[str] = []
     for piece in pieces:
         if not client.is_closed:
@@ -48,12 +50,13 @@ def is_comparable(pieces: list[bytes]) -> bool:
 @pytest.mark.sample(11)
 @pytest.mark.parametrize("number", range(30))
 @pytest.mark.parametrize("is_one_piece", [False, True])
-def test_conversations(number: int, *, is_one_piece: bool) -> None:
+@pytest.mark.parametrize("is_pinned", [False, True])
+def test_conversations(number: int, *, is_one_piece: bool, is_pinned: bool) -> None:
     seed = SEED + number
     pieces = MessageGenerator(Random(seed)).conversation()[1:]
     if is_one_piece:
         pieces = [b"".join(pieces)]
-    heard, is_closed = talk(2, pieces)
+    heard, is_closed = talk(2, pieces, is_pinned=is_pinned)
     assert is_closed
     if is_comparable(pieces) and not is_one_piece:
         assert (heard, is_closed) == talk(1, pieces), f"seed {seed}"
@@ -68,6 +71,8 @@ def test_bytes() -> None:
         stream = BytesGenerator(rng).stream()
         size = rng.choice((len(stream), 1000, 50))
         client = world.client(2)
+        if number % 2:
+            client.pin("fuzz_t")
         for start in range(0, len(stream), size):
             if not client.is_closed:
                 client.connection.receive(stream[start : start + size])
@@ -77,5 +82,5 @@ def test_bytes() -> None:
         world.advance(0.1)
         assert client.is_closed, f"seed {SEED + number}"
     world.advance(1)
-    assert not world.servers[0].manager.sessions.forwarded
+    assert not world.upstream.manager.sessions.forwarded
     assert world.client(2).rows("SELECT count(*) >= 0 FROM fuzz_t") == ["t"]

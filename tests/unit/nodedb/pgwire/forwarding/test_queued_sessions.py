@@ -17,7 +17,7 @@ def enqueue(client, data):
     """Have bytes arrive late in a long round."""
     time_slice = client.session.time_slice
     time_slice.scheduler.admits(time_slice.job.account)
-    client.world.node.timers.seconds += 0.1
+    client.world.network.seconds += 0.1
     time_slice.scheduler.on_tick(0.0)
     client.connection.receive(data)
     assert time_slice.job.account.queued_count == 1
@@ -29,22 +29,22 @@ def test_a_queued_session_is_not_idle(world, setup, sqlstate, data, rows):
     client = world.client(1)
     client.run(setup)
     enqueue(client, data)
-    world.node.timers.advance(2)
+    world.network.jump(2)
     assert not client.is_closed
     assert [answer for answer in client.take() if answer.startswith("D")] == rows
-    world.node.timers.advance(2)
+    world.advance(2)
     assert client.take()[0].startswith(f"E FATAL {sqlstate}")
 
 
 def test_idle_time_counts_from_a_refusal(world):
     client = world.client(1)
     client.run("SET idle_session_timeout = '1s'")
-    world.node.timers.advance(0.7)
+    world.advance(0.7)
     enqueue(client, query("SELECT 1"))
     client.session.time_slice.job.account.next_request().expire()
-    world.node.timers.advance(0.7)
+    world.network.jump(0.7)
     assert client.take() == ["E ERROR 53000 the node is overloaded", "Z I"]
-    world.node.timers.advance(0.7)
+    world.advance(0.7)
     assert client.take()[0].startswith("E FATAL 57P05")
 
 

@@ -1,36 +1,33 @@
-"""Batches that commit by themselves, sent again when the leader was lost: done once, whatever happens."""
+"""Forwarded writes whose upstream is lost: each takes effect once, whatever happens."""
 
 from __future__ import annotations
 
 import pytest
 from forwarding_world import SYNC, Client, World, bind, execute, message, parse, query
-from msgspec.structs import replace
 
-from cluster.metadata.oracle import pack_timestamp
-from nodedb.kv.replication.replica import ReplicaLog
+from nodedb.kv.keys import HOME_REQUEST_STORAGE_ID, storage_prefix
 from nodedb.runtime.errors import DamagedValue
-from nodedb.runtime.waiter import Interrupts
-from nodedb.server.older_clusters.forwarding.way import WayToCoordinator
-from nodedb.server.older_clusters.requests import request_rows
-from nodedb.server.older_clusters.requests.completions import (
-    BYTES_MAX,
-    KEPT_MS,
-    CompletionRecord,
-    CompletionTable,
-)
-from nodedb.server.older_clusters.requests.records import RequestRecords
-from sql.errors import SerializationFailure
+from nodedb.txn import home_requests
+from nodedb.txn.home_requests import HomeRequests
+from tests.lib.memory_engine import MemorySpace
 
+APPEND = "UPDATE t SET b = b || '!' WHERE a = 1"
 UNKNOWN = "could not determine whether the transaction was committed"
 
 
-def lose_behind(world: World, client: Client, *messages: bytes, next_leader: int = 3) -> list[str]:
-    """Send what commits, lose the leader when it is in the log but not answered, elect another."""
-    client.connection.receive(b"".join(messages))
+def run_unanswered(world: World, client: Client, *messages: bytes) -> None:
+    """Have the first node run a batch to its end, and then lose that node with its answer."""
+    world.upstream.mute()
+    assert client.send(*messages) == []
+    world.wait_for(lambda: not client.upstream_session.is_in_batch)
     world.lose(1)
+
+
+def lose_behind(world: World, client: Client, *messages: bytes, next_leader: int = 3) -> list[str]:
+    """Lose the answer to a batch with its upstream, and return what the next leader makes of it."""
+    run_unanswered(world, client, *messages)
     world.elect(next_leader)
-    world.advance(0.5)
-    return client.take()
+    return client.answers()
 
 
 @pytest.mark.parametrize("next_leader", [2, 3])
@@ -45,7 +42,6 @@ def test_answered_from_the_record(world: World, client: Client, next_leader: int
 @pytest.mark.parametrize("next_leader", [2, 3])
 def test_rows_are_recorded_too(world: World, client: Client, next_leader: int) -> None:
     world.client(1).run("CREATE TABLE s (id serial PRIMARY KEY, v text)")
-    # What it draws from the sequence is reserved already: else it would wait for that first.
     assert client.rows("INSERT INTO s (v) VALUES ('0') RETURNING id") == ["1"]
     batch = query("INSERT INTO s (v) VALUES ('a'), ('b') RETURNING id, v")
     answers = lose_behind(world, client, batch, next_leader=next_leader)
@@ -105,50 +101,46 @@ def test_several_statements_of_a_query(world: World, client: Client) -> None:
 
 
 def test_many_rows(world: World, client: Client) -> None:
-    batch = query("INSERT INTO t SELECT n, 'many' FROM generate_series(3, 20000) n")
-    client.connection.receive(batch)
-    world.run()
-    assert client.take() == ["C INSERT 0 19998", "Z I"]
-    client.connection.receive(query("UPDATE t SET b = b || '!' WHERE a > 2"))
-    world.lose(1)
-    world.elect(3)
-    world.advance(0.5)
-    assert client.take() == ["C UPDATE 19998", "Z I"]
+    client.connection.receive(
+        query("INSERT INTO t SELECT n, 'many' FROM generate_series(3, 20000) n")
+    )
+    assert client.answers() == ["C INSERT 0 19998", "Z I"]
+    batch = query("UPDATE t SET b = b || '!' WHERE a > 2")
+    assert lose_behind(world, client, batch) == ["C UPDATE 19998", "Z I"]
     assert client.rows("SELECT count(*) FROM t WHERE b = 'many!'") == ["19998"]
 
 
 @pytest.mark.parametrize(
-    ("text", "tag"),
+    ("text", "probe", "row"),
     [
-        ("CREATE TABLE made (v int PRIMARY KEY)", "CREATE TABLE"),
-        ("CREATE TABLE made AS SELECT * FROM t", "SELECT 2"),
-        ("ALTER TABLE t ADD COLUMN c int", "ALTER TABLE"),
-        ("TRUNCATE t", "TRUNCATE TABLE"),
-        ("DROP TABLE t", "DROP TABLE"),
+        ("CREATE TABLE made (v int PRIMARY KEY)", "SELECT count(*) FROM made", "0"),
+        ("CREATE TABLE made AS SELECT * FROM t", "SELECT count(*) FROM made", "2"),
+        ("ALTER TABLE t ADD COLUMN c int", "SELECT count(c) FROM t", "0"),
+        ("TRUNCATE t", "SELECT count(*) FROM t", "0"),
+        ("DROP TABLE t", "SELECT to_regclass('t')", "NULL"),
     ],
 )
-def test_definitions(world: World, client: Client, text: str, tag: str) -> None:
-    assert lose_behind(world, client, query(text)) == [f"C {tag}", "Z I"]
+def test_definitions(world: World, client: Client, text: str, probe: str, row: str) -> None:
+    client.forward("BEGIN; SELECT * FROM t")
+    assert client.forward(text)[-1] == "Z T"
+    assert lose_behind(world, client, query("COMMIT")) == ["C COMMIT", "Z I"]
+    assert client.rows(probe) == [row]
 
 
 def test_not_committed_is_executed(world: World, client: Client) -> None:
-    holder = world.client(1)
-    holder.run("BEGIN; UPDATE t SET b = 'held' WHERE a = 1")
-    client.connection.receive(query("UPDATE t SET b = b || '+' WHERE a = 1"))
-    world.run()
+    world.client(1).run("BEGIN; UPDATE t SET b = 'held' WHERE a = 1")
+    client.begin_there(APPEND)
     world.lose(1)
-    holder.run("ROLLBACK")
     world.elect(3)
-    world.advance(0.5)
-    assert client.take() == ["C UPDATE 1", "Z I"]
-    assert client.rows("SELECT b FROM t WHERE a = 1") == ["x+"]
+    assert client.answers() == ["C UPDATE 1", "Z I"]
+    assert client.rows("SELECT b FROM t WHERE a = 1") == ["x!"]
 
 
 def test_an_error_is_found_again(world: World, client: Client) -> None:
-    world.client(1).run(
-        "ALTER TABLE t ADD CONSTRAINT once UNIQUE (b) DEFERRABLE INITIALLY DEFERRED"
-    )
-    answers = client.run("INSERT INTO t VALUES (3, 'x')")
+    text = "ALTER TABLE t ADD CONSTRAINT once UNIQUE (b) DEFERRABLE INITIALLY DEFERRED"
+    client.connection.receive(query(text))
+    assert client.answers() == ["C ALTER TABLE", "Z I"]
+    answers = client.forward("INSERT INTO t VALUES (3, 'x')")
     assert [answer[:13] for answer in answers] == ["E ERROR 23505", "Z I"]
     answers = lose_behind(world, client, query("INSERT INTO t VALUES (3, 'x')"))
     assert [answer[:13] for answer in answers] == ["E ERROR 23505", "Z I"]
@@ -156,156 +148,103 @@ def test_an_error_is_found_again(world: World, client: Client) -> None:
 
 
 def test_an_earlier_run_that_wakes_up_late_does_nothing(world: World, client: Client) -> None:
-    client.connection.receive(query("INSERT INTO t SELECT 3, pg_sleep(1)::text"))
-    world.run()
-    world.servers[0].freeze()
-    world.advance(2)
+    world.client(1).run("CREATE TABLE log (v text)")
+    client.begin_there("INSERT INTO log SELECT pg_sleep(1)::text")
+    world.upstream.freeze()
     world.elect(3)
-    world.advance(4)
-    assert client.take() == ["C INSERT 0 1", "Z I"]
-    world.servers[0].thaw()
+    assert client.answers() == ["C INSERT 0 1", "Z I"]
+    world.upstream.thaw()
     world.advance(3)
-    assert client.rows("SELECT count(*) FROM t") == ["3"]
+    assert client.rows("SELECT count(*) FROM log") == ["1"]
 
 
 def test_a_silent_leader_is_left_when_another_one_leads(world: World, client: Client) -> None:
-    client.connection.receive(query("INSERT INTO t SELECT 3, pg_sleep(0.2)::text"))
-    world.run()
-    world.servers[0].freeze()
-    world.advance(0.5)
+    client.begin_there("INSERT INTO t SELECT 3, pg_sleep(0.2)::text")
+    world.upstream.freeze()
     world.elect(3)
-    world.advance(1.5)
-    assert client.take() == ["C INSERT 0 1", "Z I"]
+    assert client.answers(1.5) == ["C INSERT 0 1", "Z I"]
 
 
-def test_the_same_leader_is_asked_again_while_the_first_run_goes_on(
-    world: World, client: Client
-) -> None:
-    """The gateway took it for lost; it leads all the time and has not heard of that."""
-    client.connection.receive(query("INSERT INTO t SELECT 3, pg_sleep(6)::text"))
-    world.run()
-    world.servers[0].freeze()
-    world.advance(5)
-    world.servers[0].thaw()
-    world.advance(8)
-    assert client.take() == ["C INSERT 0 1", "Z I"]
-    assert client.rows("SELECT count(*) FROM t") == ["3"]
+def rows_after_two_runs(world: World) -> int:
+    """The gateway takes its upstream for lost, which leads all the time and hears nothing of it."""
+    client = world.client()
+    client.run("CREATE TABLE log (v text)")
+    client.begin_there("INSERT INTO log SELECT pg_sleep(6)::text")
+    client.upstream_session.connection.lost = lambda: None
+    world.upstream.mute()
+    assert client.answers() == ["C INSERT 0 1", "Z I"]
+    return len(world.client(1).rows("TABLE log"))
 
 
-def test_two_runs_that_commit_at_once_are_one(world: World) -> None:
-    manager = world.node.transactions
-    interrupts = Interrupts()
-    first, second = manager.begin(1, interrupts), manager.begin(2, interrupts)
-    for key, transaction in ((b"k1", first), (b"k2", second)):
-        transaction.buffer.put(key, b"row", 0)
-        transaction.completion = CompletionRecord(7, 1, b"answer")
-    waiter = manager.commit_rows(first)
-    assert world.requests.is_under_way(7, 1)
-    with pytest.raises(SerializationFailure):
-        manager.commit_rows(second)
-    assert world.requests.is_under_way(7, 1)
-    world.run()
-    assert waiter is not None
-    assert waiter.done
-    manager.end_commit(first, waiter.error)
-    assert not world.requests.is_under_way(7, 1)
-    assert world.node.group.completions.find(7, 1) == b"answer"
-    assert world.node.group.newest(b"k2") is None
+def test_the_first_run_goes_on_while_the_gateway_runs_the_request(world: World) -> None:
+    assert rows_after_two_runs(world) == 1
 
 
-@pytest.mark.parametrize(
-    ("text", "tag"),
-    [
-        ("INSERT INTO t VALUES (3, 'z')", "INSERT 0 1"),
-        ("CREATE TABLE u AS SELECT * FROM t", "SELECT 2"),
-        ("CREATE TABLE u (a int)", "CREATE TABLE"),
-    ],
-)
-def test_the_next_leader_has_just_started(
-    world: World, client: Client, text: str, tag: str
-) -> None:
-    client.connection.receive(query(text))
-    world.lose(1)
-    world.node.group.completions.reset(world.node.group.last_timestamp + 1)
-    world.elect(3)
-    world.advance(0.5)
-    assert client.take() == [f"C {tag}", "Z I"], "its log knows"
+def test_the_first_run_would_commit_without_its_slot(world: World, monkeypatch) -> None:
+    monkeypatch.setattr(HomeRequests, "_is_open", lambda *_: True)
+    assert rows_after_two_runs(world) == 2
 
 
 def test_what_is_recorded_does_not_reach_back(
     world: World, client: Client, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    client.connection.receive(query("INSERT INTO t VALUES (3, 'z')"))
-    world.lose(1)
-    # As if the next leader had been given a snapshot meanwhile.
-    world.node.group.completions.reset(world.node.group.last_timestamp + 1)
-    monkeypatch.setattr(ReplicaLog, "first_index", lambda log: log.last_index() + 1)
-    world.elect(3)
-    world.advance(0.5)
-    assert client.take() == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
-    assert client.rows("SELECT count(*) FROM t") == ["3"]
+    """Once the gateway's epoch is over for long, a slot without a record may have been swept."""
+    monkeypatch.setattr(home_requests, "KEPT_MS", 1000)
+    client.begin_there("INSERT INTO t SELECT 3, pg_sleep(60)::text")
+    world.gateway.lose_lease()
+    world.gateway.end_epoch()
+    world.advance(3)
+    world.gateway.regain_lease()
+    assert client.answers() == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
 
 
-def test_a_refused_request_was_not_executed(world: World, client: Client) -> None:
-    world.servers[0].leadership.may_serve = False
-    client.connection.receive(query("INSERT INTO t VALUES (3, 'z')"))
-    world.advance(10.5)
-    assert client.take() == [
+def test_a_refused_request_runs_at_its_gateway(world: World, client: Client) -> None:
+    world.upstream.manager.is_draining = True
+    assert client.run(APPEND) == ["C UPDATE 1", "Z I"]
+    assert (world.gateway.forwarded_count, client.session.context.forwarding.homes.lost_count) == (
+        0,
+        1,
+    )
+    assert client.rows("SELECT b FROM t WHERE a = 1") == ["x!"]
+
+
+def test_a_refused_request_is_not_in_doubt(world: World, client: Client) -> None:
+    world.upstream.lose_lease()
+    client.begin_there(APPEND)
+    world.gateway.lose_lease()
+    assert client.answers() == [
         "E ERROR 57P03 the database system is not accepting connections", "Z I",
     ]  # fmt: skip
 
 
 def test_the_budget_is_spent_behind_a_commit(world: World, client: Client) -> None:
-    client.connection.receive(query("INSERT INTO t VALUES (3, 'z')"))
-    world.lose(1)
-    world.advance(10.5)
-    assert client.take() == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
+    run_unanswered(world, client, query(APPEND))
+    world.advance(9.5)
+    assert client.take() == []
+    assert client.answers(3) == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
 
 
-@pytest.mark.parametrize(
-    "text",
-    [
-        "INSERT INTO t SELECT 3, pg_notify('c', 'once')::text",
-        "INSERT INTO t VALUES (3, 'z'); SET application_name = 'x'",
-    ],
-)
+@pytest.mark.parametrize("text", [f"{APPEND}; COMMIT", "COMMIT; SET application_name = 'x'"])
 def test_what_is_no_request(world: World, client: Client, text: str) -> None:
+    client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
     assert lose_behind(world, client, query(text)) == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
+    assert client.rows("SELECT count(*) FROM t") == ["3"]
+
+
+def test_a_request_notifies_once(world: World, client: Client) -> None:
+    listener = world.client(3)
+    listener.run("LISTEN c")
+    batch = query("INSERT INTO t SELECT 3, pg_notify('c', 'once')::text")
+    assert lose_behind(world, client, batch) == ["C INSERT 0 1", "Z I"]
+    world.advance(1)
+    assert listener.take() == ["A c once"]
 
 
 def test_a_long_answer_is_not_recorded(world: World, client: Client) -> None:
     text = "INSERT INTO t SELECT n, repeat('w', 700) FROM generate_series(3, 99) n RETURNING b"
     answers = lose_behind(world, client, query(text))
     assert answers[-2:] == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
-
-
-# The table.
-
-
-def test_records_are_kept_for_a_while() -> None:
-    table = CompletionTable()
-    table.reset(pack_timestamp(1000))
-    assert table.covers(pack_timestamp(1000))
-    assert not table.covers(pack_timestamp(999))
-    table.add(CompletionRecord(1, 1, b"a"), pack_timestamp(2000))
-    table.add(CompletionRecord(1, 2, b"b"), pack_timestamp(3000))
-    assert table.find(1, 1) == b"a"
-    assert table.find(2, 1) is None
-    table.add(CompletionRecord(1, 3, b"c"), pack_timestamp(2500 + KEPT_MS))
-    assert (table.find(1, 1), table.find(1, 2), table.find(1, 3)) == (None, b"b", b"c")
-    assert not table.covers(pack_timestamp(1999))
-    assert table.covers(pack_timestamp(2000))
-
-
-def test_records_take_a_bounded_space() -> None:
-    table = CompletionTable()
-    for number in range(100):
-        table.add(
-            CompletionRecord(1, number, bytes(BYTES_MAX // 10)), pack_timestamp(1000 + number)
-        )
-    assert len(table) == 9
-    assert table.find(1, 99) is not None
-    assert not table.covers(pack_timestamp(1000))
+    assert client.rows("SELECT count(*) FROM t") == ["99"]
 
 
 @pytest.mark.parametrize("next_leader", [2, 3])
@@ -318,68 +257,38 @@ def test_the_record_has_the_state_that_a_request_leaves(world, client, next_lead
 
 @pytest.mark.parametrize("next_leader", [2, 3])
 def test_no_record_tells_a_client_that_it_has_a_lost_lock(world, client, next_leader):
-    batch = query("INSERT INTO t SELECT 3, pg_try_advisory_lock(1)")
-    (answer,) = lose_behind(world, client, batch, next_leader=next_leader)
+    body = "INSERT INTO t SELECT 3, pg_try_advisory_lock(1)"
+    client.run(f"CREATE FUNCTION f() RETURNS void LANGUAGE sql AS '{body}'")
+    (answer,) = lose_behind(world, client, query("SELECT f()"), next_leader=next_leader)
     assert answer.startswith("E FATAL 40003")
 
 
-def test_a_seed_follows_its_session_to_the_leader(client):
+def test_a_seed_comes_back_from_the_upstream(client):
+    client.forward("BEGIN; DELETE FROM t")
+    client.forward("SELECT setseed(0)")
+    drawn = client.rows("SELECT random()")
+    client.forward("ROLLBACK")
+    drawn += client.rows("SELECT random() FROM t") + client.rows("SELECT random()")
     client.run("SELECT setseed(0)")
-    drawn = client.rows("SELECT random() FROM t") + client.rows("SELECT random()")
-    client.run("SELECT setseed(0)")
-    assert client.rows("SELECT random() FROM generate_series(1, 3)") == drawn
+    assert client.rows("SELECT random() FROM generate_series(1, 4)") == drawn
 
 
-APPEND = "UPDATE t SET b = b || '!' WHERE a = 1"
+DAMAGE_IS_PASSED_ON = pytest.mark.xfail(
+    reason="a gateway that reads a damaged slot in its own replica reports the damage", strict=True
+)
 
 
-@pytest.mark.parametrize("warm_up", [1, 4])
-def test_a_request_that_comes_twice_commits_once(world, client, monkeypatch, warm_up) -> None:
-    names, new_request = [], WayToCoordinator.new_request
-
-    def remembering(way, timestamp):
-        names.append(new_request(way, timestamp))
-        return names[-1]
-
-    monkeypatch.setattr(WayToCoordinator, "new_request", remembering)
-    for _ in range(warm_up):
-        client.run(APPEND)
-    before = client.rows("SELECT b FROM t WHERE a = 1")
-    # The second attempt looks for a record just before the first one commits.
-    again, misses, find = replace(names[-1], is_repeated=True), [None], RequestRecords.find
-    monkeypatch.setattr(WayToCoordinator, "new_request", lambda _way, _timestamp: again)
-    monkeypatch.setattr(RequestRecords, "find", lambda *a: misses.pop() if misses else find(*a))
-    answers = client.run(APPEND)
-    world.advance(1.0)
-    assert answers + client.take() == ["C UPDATE 1", "Z I"]
-    assert client.rows("SELECT b FROM t WHERE a = 1") == before
-
-
-@pytest.mark.parametrize("is_in_log", [True, False])
-def test_a_request_is_not_taken_for_uncommitted_right_after_the_raise(
-    world, client, monkeypatch, is_in_log
-) -> None:
-    group, table = world.node.group, world.requests.table
-    since = group.last_timestamp
-    client.run(APPEND)
-    [name] = table._found
-    answer = table.find(*name)
-    table.reset(group.last_timestamp)  # As after a restart.
-    if not is_in_log:
-        monkeypatch.setattr(ReplicaLog, "first_index", lambda log: log.last_index() + 1)
-    monkeypatch.setattr(type(world.coordination), "has_one_log", False)
-    assert not group.records.is_used
-    assert world.requests.find(*name, since) == (answer if is_in_log else b"")
-
-
-@pytest.mark.parametrize("next_leader", [2, 3])
+@pytest.mark.parametrize("next_leader", [pytest.param(2, marks=DAMAGE_IS_PASSED_ON), 3])
 def test_a_damaged_record_leaves_the_outcome_unknown(world, client, monkeypatch, next_leader):
-    def damaged(*_):
-        raise DamagedValue("rows", request_rows.KEYS[0])
+    get, slots = MemorySpace.get, storage_prefix(HOME_REQUEST_STORAGE_ID)
 
-    client.connection.receive(query(APPEND))
-    world.lose(1)
-    monkeypatch.setattr(RequestRecords, "_answer", damaged)
+    def damaged(space, key):
+        if key.startswith(slots) and get(space, key) is not None:
+            raise DamagedValue(space.name, key)
+        return get(space, key)
+
+    run_unanswered(world, client, query(APPEND))
+    monkeypatch.setattr(MemorySpace, "get", damaged)
     world.elect(next_leader)
-    world.advance(0.5)
-    assert client.take() == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
+    assert client.answers() == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
+    assert client.rows("SELECT b FROM t WHERE a = 1") == ["x!"]

@@ -3,13 +3,33 @@
 import itertools
 
 import pytest
-from forwarding_world import ScriptedLeadership
 
-from nodedb.runtime.waiter import Interrupts
+from nodedb.runtime.waiter import Interrupts, Waiter
 from nodedb.session.peers.retry import HERE, NotServed, Retry, budget_seconds
 from nodedb.txn.leadership import AlwaysLeader, LeadershipWatch
 from sql.errors import CannotConnectNow, DivisionByZero, QueryCanceled
 from tests.unit.nodedb.txn.simulation import SimulatedTimers, Task
+
+
+class ScriptedLeadership:
+    """Says what the test has set, and tells whoever asked to be told of changes."""
+
+    awaited = "Group 1"
+
+    def __init__(self) -> None:
+        self.may_serve = False
+        self.leader_address: str | None = None
+        self._waiters: list[Waiter[None]] = []
+
+    def changed(self) -> Waiter[None]:
+        self._waiters.append(Waiter())
+        return self._waiters[-1]
+
+    def change(self, leader_address: str | None, *, may_serve: bool = False) -> None:
+        self.leader_address, self.may_serve = leader_address, may_serve
+        waiters, self._waiters = self._waiters, []
+        for waiter in waiters:
+            waiter.set_result(None)
 
 
 class World:

@@ -24,7 +24,7 @@ def calls(world: World) -> Calls:
 def test_a_cancel_request_that_reaches_another_node(
     world: World, client: Client, calls: Calls
 ) -> None:
-    client.run("SELECT pg_sleep(60), * FROM t")
+    client.begin_there("SELECT pg_sleep(60), * FROM t")
     other = world.servers[2].manager
     other.cancel(client.process_id, client.session.secret_key ^ 1)
     world.run()
@@ -35,13 +35,13 @@ def test_a_cancel_request_that_reaches_another_node(
     assert calls.answers == ["done", "done"], "a stranger does not learn whether the key fits"
 
 
-def test_cancel_requests_do_not_pile_up(world: World, client: Client, calls: Calls) -> None:
-    calls.silent.add("node2")
+def test_cancel_requests_do_not_pile_up(world: World, client: Client) -> None:
+    world.gateway.transport.ignored.add(CANCEL)
     other = world.servers[2].manager
     for _ in range(REQUESTS_MAX + 50):
         other.cancel(client.process_id, 1)
-    assert len(calls.timers.due_timers) >= REQUESTS_MAX
-    calls.silent.clear()
+    world.run()
+    world.gateway.transport.ignored.clear()
     client.run("SELECT pg_sleep(60)")
     other.cancel(client.process_id, client.session.secret_key)
     world.run()
@@ -60,7 +60,7 @@ def test_functions_reach_sessions_of_any_node(
 ) -> None:
     """Run by its own node or by the leader; asked at the leader or elsewhere."""
     asking, asked = world.client(at), world.client(2)
-    asked.run("SELECT * FROM t")  # So that it has a forwarded session, busy or not.
+    asked.forward("SELECT * FROM t")  # So that it has a forwarded session, busy or not.
     asked.run(text)
     assert node_of(asked.process_id) == 2
     assert asking.rows(f"SELECT {function}({asked.process_id})") == ["t"]
@@ -70,7 +70,7 @@ def test_functions_reach_sessions_of_any_node(
     assert calls.answers == ["done"]
 
 
-def test_terminating_can_wait_for_the_end(world: World, calls: Calls) -> None:
+def test_terminating_can_wait_for_the_end(world: World) -> None:
     asking, asked = world.client(3), world.client(2)
     terminate = asked.server.terminate
     asked.server.terminate = lambda *_: True  # type: ignore[method-assign]  # hears nothing
@@ -90,13 +90,13 @@ def test_oneself(world: World, calls: Calls) -> None:
     client = world.client(2)
     assert client.run("SELECT pg_cancel_backend(pg_backend_pid())")[-2].startswith("E ERROR 57014")
     client.run("BEGIN")
-    client.run("INSERT INTO t VALUES (7, 'z')")
+    client.forward("INSERT INTO t VALUES (7, 'z')")
     assert client.run("SELECT pg_cancel_backend(pg_backend_pid())")[-2].startswith("E ERROR 57014")
     assert calls.answers == []
 
 
 @pytest.mark.parametrize("function", FUNCTIONS)
-def test_the_node_of_the_session_checks_who_asks(world: World, calls: Calls, function: str) -> None:
+def test_the_node_of_the_session_checks_who_asks(world: World, function: str) -> None:
     world.client(1).run("CREATE ROLE nobody LOGIN; CREATE ROLE friend LOGIN")
     asked, asking = world.client(2), world.client(3, user="nobody", database="nodedb")
     friend = world.client(2, user="friend", database="nodedb")
@@ -126,7 +126,7 @@ def test_nobody_there(world: World, calls: Calls) -> None:
         warning = f"N WARNING 01000 PID {process_id} is not a PostgreSQL backend process"
         assert warning in answers
     assert calls.answers == ["nobody"]
-    calls.lost.add("node2")
+    world.lose(2)
     process_id = (1 << 22) + 1000
     answers = client.run(f"SELECT pg_cancel_backend({process_id})")
     assert "D f" in answers
@@ -134,8 +134,8 @@ def test_nobody_there(world: World, calls: Calls) -> None:
     assert f"N WARNING 01000 {what}" in answers
 
 
-def test_a_signal_that_is_none(world: World, calls: Calls) -> None:
-    handler: Any = calls.handlers["node2", CANCEL]
+def test_a_signal_that_is_none(world: World) -> None:
+    handler: Any = world.gateway.transport.calls[CANCEL]
     for payload in (b"", b"\xc1", msgspec.msgpack.encode([1, "rm", 0, 0])):
         with pytest.raises(RemoteError):
             Task(handler(_PEER, payload)).result()

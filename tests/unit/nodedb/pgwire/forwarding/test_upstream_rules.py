@@ -5,8 +5,6 @@ The test plays the gateway where the rule is the upstream's. ``tests/cluster`` h
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 import pytest
 from forwarding_world import World, query
 from msgspec.structs import replace
@@ -18,8 +16,15 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.session import state
 from nodedb.session.context import roles
 from nodedb.session.peers import message as f
+from nodedb.txn.home_requests import HomeRequests
 
-EPOCH = 7
+COUNTER = """
+CREATE SEQUENCE s;
+CREATE FUNCTION count_up() RETURNS bigint LANGUAGE plpgsql
+AS $$ BEGIN RETURN setval('s', (SELECT last_value + 1 FROM s)); END $$
+"""
+COUNT_UP = "UPDATE t SET b = count_up() WHERE a = 1"
+"""The function hides ``setval`` from the gateway, which would keep the statement."""
 
 
 class Gateway:
@@ -27,64 +32,62 @@ class Gateway:
 
     def __init__(self, world, *statements):
         self.world, self.local = world, world.client(1)
-        self.liveness = SimpleNamespace(on_fenced=[], on_end=[], has_ended=lambda _epoch: False)
-        upstream = world.servers[0]
-        self.recorded = []
-        homes = SimpleNamespace(requests=self, slot_beside=lambda *_: None)
-        executed = HomeSessions(upstream.manager, upstream.settings, homes, self.liveness)
-        world.network.serve("upstream", executed.serve)
         client = world.client()
         for statement in statements:
             client.run(statement)
         self.session = session = client.session.context
-        buffers = world.gateway.settings.buffers
+        buffers, epoch = world.gateway.settings.buffers, world.gateway.liveness.epoch
         self.link = ForwardingLink(
-            self, session.forwarding, session, "upstream", buffers, EPOCH, bool
+            self, session.forwarding, session, world.upstream.address, buffers, epoch, bool
         )
         self.link.start()
 
     def on_link(self, link):
         """Leave the frames in the inbox."""
 
-    def send(self, text, request=None):
-        """Return the last frame of the answer."""
+    def send(self, text, request=0):
+        """Return the last frame of the answer. A batch that may commit needs a request's number."""
         self.link.batch_number += 1
-        self.link.send(f.BATCH, f.BatchBegin(self.link.batch_number, at_home=request), query(text))
-        self.world.run()
+        home = self.session.forwarding.homes.home_of(self.session.database_id)
+        name = (home, 1, request) if request else None
+        self.link.send(f.BATCH, f.BatchBegin(self.link.batch_number, at_home=name), query(text))
+        self.world.advance(0.1)
         return self.link.inbox[-1]
-
-    # In place of ``HomeRequests``, which needs several groups.
-
-    def named(self, *name):
-        return name
-
-    def try_claim(self, _transaction, _request):
-        return True
-
-    async def claim(self, _transaction, _request):
-        pass
-
-    def record(self, transaction, _request, _answer):
-        self.recorded.append(transaction)
 
 
 def test_a_write_that_runs_again_at_its_upstream_is_recorded_again(monkeypatch, world):
     gateway, write = Gateway(world), "UPDATE t SET b = b || '!' WHERE a = 1"
     for number in (1, 2):  # The next one takes the fast path.
-        gateway.send(write, (1024, 1, number))
+        gateway.send(write, number)
 
-    failed = []
+    failed, recorded, record = [], [], HomeRequests.record
+
+    def noting(requests, transaction, *arguments):
+        recorded.append(transaction)
+        record(requests, transaction, *arguments)
 
     def fail_once(_manager, _transaction):
-        monkeypatch.undo()
+        monkeypatch.setattr(manager_type, "commit_rows", commit_rows)
         failed.append(True)
         raise LeaderChanged
 
-    monkeypatch.setattr(type(world.node.transactions), "commit_rows", fail_once)
-    assert gateway.send(write, (1024, 1, 3)).kind == f.END
+    manager_type = type(world.upstream.transactions)
+    commit_rows = manager_type.commit_rows
+    monkeypatch.setattr(manager_type, "commit_rows", fail_once)
+    monkeypatch.setattr(HomeRequests, "record", noting)
+    assert gateway.send(write, 3).kind == f.END
     assert gateway.local.rows("SELECT b FROM t WHERE a = 1") == ["x!!!"]
     assert failed
-    assert len(set(map(id, gateway.recorded))) == 4
+    assert len(set(map(id, recorded))) == 2
+
+
+@pytest.mark.parametrize("count", [1, 4])
+def test_a_request_that_comes_twice_commits_once(world, count):
+    gateway, write = Gateway(world), "UPDATE t SET b = b || '!' WHERE a = 1"
+    for number in range(1, count + 1):
+        assert gateway.send(write, number).kind == f.END
+    assert gateway.send(write, count).kind == f.REFUSED
+    assert gateway.local.rows("SELECT b FROM t WHERE a = 1") == ["x" + "!" * count]
 
 
 @pytest.mark.parametrize("step", ["validate", "commit"])
@@ -96,7 +99,7 @@ def test_a_serial_key_lets_a_write_outlive_its_leader(monkeypatch, world, step, 
         raise LeaderChanged
 
     monkeypatch.setattr(type(gateway.session.block), step, fail)
-    answer = gateway.send(f"INSERT INTO u VALUES ({value})", (1024, 1, 1))
+    answer = gateway.send(f"INSERT INTO u VALUES ({value})", request=1)
     monkeypatch.undo()
     assert (answer.kind, gateway.link.has_effects) == (f.REFUSED, not runs_again)
 
@@ -107,7 +110,7 @@ def test_an_upstream_that_lacks_the_database_refuses_the_session(monkeypatch, wo
     gateway = Gateway(world)
     world.run()
     assert "the executor does not know the session's database" in gateway.link.broken_by
-    assert not world.servers[0].manager.sessions.forwarded
+    assert not world.upstream.manager.sessions.forwarded
 
 
 def test_a_session_whose_state_is_refused_leaves_nothing_at_the_upstream(monkeypatch, world):
@@ -118,7 +121,7 @@ def test_a_session_whose_state_is_refused_leaves_nothing_at_the_upstream(monkeyp
     gateway = Gateway(world)
     world.run()
     assert gateway.link.broken_by
-    assert not world.servers[0].manager.sessions.forwarded
+    assert not world.upstream.manager.sessions.forwarded
 
 
 def what_was_taken_for_a_read_commits_nothing(world):
@@ -129,45 +132,42 @@ def what_was_taken_for_a_read_commits_nothing(world):
 
 def a_batch_that_leaves_a_failed_block_is_not_repeated(world):
     client = world.client()
-    client.run("BEGIN; UPDATE t SET b = 'z'; SELECT 1 / 0")
-    client.send(query("ROLLBACK; UPDATE t SET b = b || '!'; COMMIT; SELECT pg_sleep(0.1)"))
-    world.gateway.leadership.change(None, may_serve=True)
+    assert client.forward("BEGIN; UPDATE t SET b = 'z'; SELECT a / 0 FROM t")[-1] == "Z E"
+    client.begin_there("ROLLBACK; UPDATE t SET b = b || '!'; COMMIT; SELECT pg_sleep(0.1)")
     world.lose(1)
-    world.advance(0.5)
+    world.elect(2)
+    client.answers()
     return world.client(2).rows("SELECT b FROM t WHERE a = 1") == ["x!"]
 
 
 def a_batch_with_an_outside_effect_is_not_repeated(world):
     client = world.client()
-    client.run("CREATE SEQUENCE s")
-    client.run("SELECT setval('s', last_value + 1), pg_sleep(1) FROM s")
+    client.run(COUNTER)
+    client.begin_there(f"{COUNT_UP}; SELECT pg_sleep(1)")
     world.lose(1)
     world.elect(3)
-    world.advance(3)
-    has_failed = client.take()[0].startswith("E ERROR 40003")
+    has_failed = client.answers()[0].startswith("E ERROR 40001")
     return has_failed and client.rows("SELECT last_value FROM s") == ["2"]
 
 
 def each_batch_announces_its_own_outside_effect(world):
     client = world.client()
-    client.run("CREATE SEQUENCE s")
-    client.run("SELECT setval('s', last_value + 1) FROM s")
-    client.run("SELECT setval('s', last_value + 1), pg_sleep(1) FROM s")
+    client.run(COUNTER)
+    client.forward(COUNT_UP)
+    client.begin_there(f"{COUNT_UP}; SELECT pg_sleep(1)")
     world.lose(1)
     world.elect(3)
-    world.advance(3)
-    has_failed = client.take()[0].startswith("E ERROR 40003")
+    has_failed = client.answers()[0].startswith("E ERROR 40001")
     return has_failed and client.rows("SELECT last_value FROM s") == ["3"]
 
 
 def a_block_ends_with_the_epoch_of_its_gateway(world):
     gateway = Gateway(world)
     assert gateway.send("BEGIN; UPDATE t SET b = 'z'").header.status == "T"
-    for epoch in (EPOCH + 1, EPOCH):
+    for server in (world.servers[2], world.gateway):
         assert gateway.local.rows("SELECT a FROM t FOR UPDATE SKIP LOCKED") == []
-        for callback in gateway.liveness.on_fenced:
-            callback(2, epoch)
-        world.run()
+        server.end_epoch()
+        world.advance(0.5)
     return gateway.local.rows("SELECT b FROM t ORDER BY a FOR UPDATE SKIP LOCKED") == ["x", "y"]
 
 
