@@ -81,13 +81,7 @@ def _with_indexes(table: Table, change: Callable[[Index], Index]) -> Table:
 class InputRecords:
     """The records of one table. Each method returns the same object if nothing changes."""
 
-    def __init__(
-        self,
-        snapshot: CatalogSnapshot,
-        table: Table,
-        *,
-        has_versions: bool = True,  # noqa: ARG002
-    ) -> None:
+    def __init__(self, snapshot: CatalogSnapshot, table: Table) -> None:
         self._snapshot = snapshot
         self._table = table
 
