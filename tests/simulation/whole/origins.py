@@ -4,11 +4,12 @@ from dataclasses import dataclass
 
 from msgspec.structs import replace
 
+from cluster import features
 from nodedb.server.node import node
 from nodedb.server.node.bootstrap import first_command
 from tests.simulation.whole.world import World
 
-PREVIOUS_VERSION = 21
+PREVIOUS_VERSION = features.LAST_RELEASE.version
 """That of the last release, which is the oldest at which a member serves."""
 
 
