@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lib.cluster_process import wait_for
+from tests.lib.forwarding import FORWARDED
 from tests.lib.raw_client import SYNC, RawClient, bind, execute, parse, query
-from tests.lib.serving_nodes import WAYS, forward_all, serving_node
+from tests.lib.serving_nodes import WAYS, serving_node
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -21,6 +22,8 @@ if TYPE_CHECKING:
 
 LIMIT_BYTES = 24_500_000
 VALUE_BYTES = 12_000_000
+BLOCK = "BEGIN; SELECT id FROM long FOR KEY SHARE"
+"""A gateway forwards this block, with all that follows in it."""
 
 
 @pytest.fixture(scope="module", params=WAYS)
@@ -41,12 +44,9 @@ def small_node(way: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[N
 
 
 @pytest.fixture
-def clients(way: str, small_node: NodeProcess) -> Iterator[list[RawClient]]:
+def clients(small_node: NodeProcess) -> Iterator[list[RawClient]]:
     """Some clients, which go after the test; the node holds nothing for them then."""
     made = [RawClient(small_node.host, small_node.port) for _ in range(5)]
-    if way == "forwarded":
-        for client in made:
-            forward_all(small_node, client.simple)
     yield made
     for client in made:
         client.close()
@@ -81,15 +81,20 @@ LONG = {
         execute(),
         SYNC,
     ],
+    "scanned": [query("SELECT body FROM long")],
+    "scanned, prepared": [parse("SELECT body FROM long WHERE id > $1"), bind("0"), execute(), SYNC],
     "copied": [query("COPY long TO STDOUT")],
 }
+"""A gateway forwards the scans, and runs the others itself."""
 
 
-@pytest.mark.sample(2)
-@pytest.mark.parametrize("messages", LONG.values(), ids=LONG.keys())
+@pytest.mark.sample(4)
+@pytest.mark.parametrize("kind", LONG)
 def test_unread_answers_have_a_limit(
-    small_node: NodeProcess, clients: list[RawClient], messages: list[bytes]
+    way: str, small_node: NodeProcess, clients: list[RawClient], kind: str
 ) -> None:
+    messages, is_forwarded = LONG[kind], way == "forwarded" and "scanned" in kind
+    before = small_node.metric(FORWARDED) if is_forwarded else 0
     for client in clients:
         # So that the system does not take most of an answer.
         client._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
@@ -104,10 +109,11 @@ def test_unread_answers_have_a_limit(
     refused = clients[served.index(False)]
     refused.send(*messages)
     assert "E" not in dict(refused.read_to_ready())
+    assert not is_forwarded or small_node.metric(FORWARDED) > before + len(clients)
 
 
 def test_rows_in_chunks_have_no_limit(clients: list[RawClient]) -> None:
-    rows = clients[0].simple("SELECT repeat('x', 100000) FROM generate_series(1, 400)")
+    rows = clients[0].simple("SELECT repeat('x', 100000) FROM long, generate_series(1, 400)")
     assert sum(tag == "D" for tag, _ in rows) == 400
 
 
@@ -128,24 +134,41 @@ def test_unfinished_messages_have_a_limit(clients: list[RawClient]) -> None:
     assert [tag for tag, _ in clients[3].read_to_ready()] == ["T", "D", "C", "Z"]
 
 
-def test_a_long_parameter_is_refused_with_its_batch(clients: list[RawClient]) -> None:
-    client = clients[0]
-    batch = parse("SELECT length($1)"), bind("x" * (LIMIT_BYTES + 1_000_000)), execute(), SYNC
-    client.send(*batch)
-    assert [tag for tag, _ in client.read_to_ready() if tag != "1"] == ["E", "Z"]
-    assert client.simple("SELECT 1")[1] == ("D", ("1",))
+def assert_refused(
+    client: RawClient, messages: list[bytes], way: str, *, is_in_block: bool
+) -> None:
+    # The refusal comes with the header, and a session amid a forwarded block is closed behind it.
+    with suppress(ConnectionError):
+        client.send(*messages)
+    while (answer := client.read())[0] == "1":
+        pass
+    assert answer == ("E", "53200")
+    if not (is_in_block and way == "forwarded"):
+        assert client.read() == ("Z", "E" if is_in_block else "I")
+        client.simple("ROLLBACK")
+        assert client.simple("SELECT 1")[1] == ("D", ("1",))
 
 
-def test_a_long_copy_message_is_refused(clients: list[RawClient], way: str) -> None:
+@pytest.mark.parametrize("is_in_block", [False, True])
+def test_a_long_parameter_is_refused_with_its_batch(
+    way: str, clients: list[RawClient], *, is_in_block: bool
+) -> None:
+    if is_in_block:
+        clients[0].simple(BLOCK)
+    batch = [parse("SELECT length($1)"), bind("x" * (LIMIT_BYTES + 1_000_000)), execute(), SYNC]
+    assert_refused(clients[0], batch, way, is_in_block=is_in_block)
+
+
+@pytest.mark.parametrize("is_in_block", [False, True])
+def test_a_long_copy_message_is_refused(
+    way: str, clients: list[RawClient], *, is_in_block: bool
+) -> None:
     client = clients[0]
+    if is_in_block:
+        client.simple(BLOCK)
     client.send(query("COPY long FROM STDIN"))
     assert client.read()[0] == "G"
     body = b"2\t" + b"x" * (LIMIT_BYTES + 1_000_000) + b"\n"
-    # The refusal comes with the header, and a forwarded session is closed behind it.
-    with suppress(ConnectionError):
-        client.send(b"d" + struct.pack("!i", len(body) + 4) + body, b"c\0\0\0\x04")
-    assert client.read() == ("E", "53200")
-    if way != "forwarded":
-        # Else the upstream has got the beginning of the COPY: the session ends with it.
-        assert client.read() == ("Z", "I")
+    data = [b"d" + struct.pack("!i", len(body) + 4) + body, b"c\0\0\0\x04"]
+    assert_refused(client, data, way, is_in_block=is_in_block)
     assert clients[1].simple("SELECT count(*) FROM long")[1] == ("D", ("1",))

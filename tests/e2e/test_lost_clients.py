@@ -123,10 +123,8 @@ def test_without_the_setting_a_statement_runs_to_its_end(
     assert watcher.execute("DELETE FROM item WHERE id = 10").rowcount == 1
 
 
-def test_tcp_settings_are_those_of_the_socket(way: str, asked: NodeProcess) -> None:
+def test_tcp_settings_are_those_of_the_socket(asked: NodeProcess) -> None:
     connection = asked.connect(options="-c tcp_keepalives_idle=77")
-    if way == "forwarded":
-        forward_all(asked, connection.execute)
 
     def show(name: str) -> str:
         row = connection.execute(f"SHOW {name}").fetchone()

@@ -20,7 +20,8 @@ WAYS = "served here", "forwarded"
 def serving_node(way: str, directory: Path, setup: str, *flags: str) -> Iterator[NodeProcess]:
     """Run a standalone node or a cluster, and ``setup`` on it. Gives the node to connect to."""
     if way == "forwarded":
-        with running_cluster(directory, 3, "--num-groups=1", *flags) as cluster:
+        at_leaders = "--num-groups=1", "--set", "nodedb.replica_reads=off"
+        with running_cluster(directory, 3, *at_leaders, *flags) as cluster:
             with cluster.nodes[0].connect() as connection:
                 connection.execute(f"CREATE TABLE pinning (id int PRIMARY KEY); {setup}")
             yield roles(cluster, "pinning")[1]
