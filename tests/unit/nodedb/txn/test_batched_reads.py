@@ -324,7 +324,7 @@ def test_an_index_scan_waits_for_a_pending_write_of_only_the_row(
     db.commit()
     _, _, key = _row_of_owner_seven(db)
     leader = next(each for each in db.leaders.values() if each.node.group.newest(key))
-    leader.ask(r.Look((key,)))  # It begins its term.
+    leader.ask(r.Read([key], db.timestamp))  # It begins its term.
     leader.leaseholder.pending.add(Pending(9, db.timestamp, [key], None, 0.0))
     db.alone("update thing set price = 2")
     _, vshard, _ = _row_of_owner_seven(db)
