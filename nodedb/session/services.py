@@ -411,7 +411,7 @@ class Services:
         graphs = session.node.attached.find(VectorGraphs)
         if graphs is None or session.reads_newest:
             return None
-        if not session.node.transactions.coordination.may_use_copies(
+        if not session.node.transactions.coordination.snapshots.may_use_copies(
             is_stale_read=session.is_stale_read
         ):
             return None

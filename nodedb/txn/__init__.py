@@ -41,7 +41,7 @@ distributed  in a cluster  every process,    only at the groups'  one entry, or 
 
 On a standalone node a snapshot is the last applied commit. In a cluster it comes from the timestamp
 oracle, unless a home's leader can do without (``snapshots.local_snapshots``), and strong table
-locks come from a global lock manager. ``coordination`` has one class for each kind.
+locks come from a global lock manager. ``coordination`` does each job in both ways.
 
 The ways to commit
 ------------------

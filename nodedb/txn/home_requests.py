@@ -213,7 +213,7 @@ async def _lock(
 ) -> bytes | None:
     """Lock a slot at its leader, and return what it holds."""
     assert manager.router is not None
-    while not manager.router.coordination.participants_of(transaction).id:
+    while not manager.router.participants_of(transaction).id:
         await manager.catch_up(transaction.interrupts)
     locker = _locker_of(manager, transaction)
     locker.participants.vshards[key] = vshard

@@ -63,7 +63,7 @@ class HotKeys:
         ]
 
     def _lock_tables(self) -> list[LockTable]:
-        return [self._manager.locks, *self._manager.coordination.leader_lock_tables()]
+        return [self._manager.locks, *self._manager.coordination.locks.leader_lock_tables()]
 
     def hottest(self, is_wanted: Callable[[bytes], bool]) -> dict[bytes, KeyUse]:
         """Return the wanted keys that lead in any of the figures."""

@@ -41,9 +41,9 @@ from nodedb.txn.checks import ALL_CHECKS, Checks
 from nodedb.txn.commit.prepared_rows import drop_left_over
 from nodedb.txn.commit.recording import attach_record
 from nodedb.txn.commit.staging import unstage_left_over
-from nodedb.txn.coordination.one_log import StandaloneCoordination
+from nodedb.txn.coordination.kinds import standalone_coordination
 from nodedb.txn.encoding.violations import reads_have_changed
-from nodedb.txn.ids.numbering import TransactionNumbers
+from nodedb.txn.ids.numbering import ID_STEP, TransactionNumbers
 from nodedb.txn.ids.transaction_ids import TransactionIds
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.locking.table_locks import TableLocks
@@ -52,7 +52,11 @@ from nodedb.txn.rows.reads.row_reads import count_under
 from nodedb.txn.rows.row_locker import count_holders
 from nodedb.txn.rows.row_versions import stamp_rows
 from nodedb.txn.snapshots.exported import ExportedSnapshots
-from nodedb.txn.snapshots.mvcc_gc import REMOVED_BYTES
+from nodedb.txn.snapshots.mvcc_gc import (
+    HURRIED_TTL_SECONDS,
+    REMOVED_BYTES,
+    REPLICATED_TTL_SECONDS_MIN,
+)
 from nodedb.txn.snapshots.timestamps import LocalTimestamps, leader_has_changed
 from nodedb.txn.statistics.written_rows import WrittenRows
 from nodedb.txn.transaction import Transaction, UndoMark
@@ -66,8 +70,9 @@ if TYPE_CHECKING:
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.timers import Timers
-    from nodedb.txn.coordination.protocol import Coordination
+    from nodedb.txn.coordination.kinds import Coordination
     from nodedb.txn.participants import Participants
+    from nodedb.txn.sharding.relocation_status import RelocationStatus
 
 BYTES_MAX_DEFAULT: Final = 0x7FFF_FFFF << 10
 """The highest value of ``max_transaction_bytes``, so that the disk is the limit."""
@@ -103,12 +108,13 @@ class TransactionManager:
         "__dict__",
         "_active",
         "_bytes_max",
+        "_commits",
         "_finished",
         "_id_step",
         "_next_id",
+        "_release_locks",
         "_snapshot_age_seconds_max",
         "allocate_timestamp",
-        "block_gateway_transactions",
         "catch_up",
         "checks",
         "clock",
@@ -135,7 +141,6 @@ class TransactionManager:
         "read_row",
         "recent_timestamp",
         "recent_writes",
-        "relocation_status",
         "replicator",
         "rollback_count",
         "router",
@@ -220,7 +225,7 @@ class TransactionManager:
         """Finished prepared transactions whose decisions the metadata group still has."""
         self.outcome_of = outcome_of or _always_applied
         """Why the metadata group refused the entry at an index, "" if it did not."""
-        self.use(StandaloneCoordination(self))  # A member has no epoch until this is replaced.
+        self.use(standalone_coordination(self))  # A member has no epoch until this is replaced.
         self.numbers = TransactionNumbers(clock)
         self.ids = TransactionIds(self)
         unstage_left_over(self)
@@ -231,27 +236,34 @@ class TransactionManager:
         """Coordinate in this way from now on.
 
         Sessions call the methods below on the manager. Binding them here saves each statement a
-        call; ``Coordination`` describes them.
+        call; the parts of ``Coordination`` describe them.
         """
         self.coordination: Coordination = coordination
         self.router = coordination.router
-        self.point_store = coordination.point_store
-        self.statement_store = coordination.statement_store
-        self.read_row = coordination.read_row
-        self.has_row = coordination.has_row
-        self.catch_up = coordination.catch_up
-        self.recent_timestamp = coordination.recent_timestamp
-        self.shown_timestamp = coordination.shown_timestamp
-        self.settle = coordination.settle
-        self.settle_at = coordination.settle_at
-        self.let_go = coordination.let_go
-        self.block_gateway_transactions = coordination.block_gateway_transactions
-        self.relocation_status = coordination.relocation_status
+        rows, snapshots, locks = coordination.rows, coordination.snapshots, coordination.locks
+        self.point_store = rows.point_store
+        self.statement_store = rows.statement_store
+        self.read_row = rows.read_row
+        self.catch_up = snapshots.catch_up
+        self.recent_timestamp = snapshots.recent_timestamp
+        self.shown_timestamp = snapshots.shown_timestamp
+        self.settle = snapshots.settle
+        self.settle_at = snapshots.settle_at
+        self.has_row = locks.has_row
+        self.let_go = locks.let_go
+        self._release_locks = locks.end
+        self._commits = coordination.commits
 
     @property
     def hurried_ttl_seconds(self) -> int:
         """How long replaced versions are kept while the disk is nearly full."""
-        return self.coordination.hurried_ttl_seconds
+        return HURRIED_TTL_SECONDS if self.router is None else REPLICATED_TTL_SECONDS_MIN
+
+    def relocation_status(self) -> RelocationStatus | None:
+        """Say which vshards are being moved, if this process is a cluster's metadata leader."""
+        if self.router is None or not self.leader_term:
+            return None
+        return self.router.relocation.status()
 
     def _give_up_memory(self) -> None:
         self.group.row_cache.clear()
@@ -286,7 +298,7 @@ class TransactionManager:
         assert epoch > 0
         self.end_epoch()
         self.recent_writes = RecentWrites()
-        self._id_step = self.coordination.id_step
+        self._id_step = ID_STEP
         self._next_id += (self.replicator.node_id - self._next_id) % self._id_step
         self.epoch = epoch
 
@@ -326,14 +338,14 @@ class TransactionManager:
         self.timestamps.reset(oracle)
         self._finished = []
         self.leader_term = leader_term
-        self.coordination.begin_leader_term()
 
     def end_leader_term(self) -> None:
         """Stop what this node was doing as the leader: another one has taken over, or may have."""
         if self.leader_term:
             self.leader_term = 0
             self.timestamps.gaps.forget()
-        self.coordination.end_leader_term()
+        if self.router is not None:
+            self.router.relocation.abandon()
 
     def begin(self, process_id: int, interrupts: Interrupts) -> Transaction:
         """Start a transaction; nothing is written until it commits."""
@@ -526,11 +538,11 @@ class TransactionManager:
         if release_locks:
             released = transaction.held[mark.locks :]
             self.locks.release_since(transaction, mark.locks)
-            self.coordination.release_elsewhere(transaction, released)
+            self.coordination.locks.release_elsewhere(transaction, released)
 
     def restart(self, transaction: Transaction) -> None:
         """Take a transaction back to its beginning. It keeps its age and its locks."""
-        self.coordination.restart(transaction)
+        self.coordination.locks.restart(transaction)
         transaction.undo_to(UndoMark(0, 0, 0))
         self._forget_reads(transaction)
         transaction.has_unchecked_reads = False
@@ -552,7 +564,7 @@ class TransactionManager:
         if transaction.record is not None:
             for _ in self._attach_record(transaction):
                 await self.give_way()
-        await self.coordination.prepare_commit(transaction)
+        await self._commits.prepare_commit(transaction)
 
     def _attach_record(self, transaction: Transaction) -> Iterator[None]:
         assert transaction.record is not None
@@ -576,9 +588,9 @@ class TransactionManager:
         try:
             self._begin_commit(transaction)
             if catalog_change is None:
-                await self.coordination.commit(transaction)
+                await self._commits.commit(transaction)
             else:
-                index = await self.coordination.commit_ddl(transaction, catalog_change)
+                index = await self._commits.commit_ddl(transaction, catalog_change)
         except GeneratorExit:
             raise  # The node stops during the flush. The rows may still commit, so keep the locks.
         except BaseException as error:
@@ -611,7 +623,7 @@ class TransactionManager:
                 transaction.participants is not None and transaction.participants.modes
             ):
                 self._begin_commit(transaction)
-                return self.coordination.commit_rows(transaction)
+                return self._commits.commit_rows(transaction)
             if transaction.has_lost_locks:
                 self.check_epoch(transaction)
         except BaseException:
@@ -660,7 +672,7 @@ class TransactionManager:
                 None,
             )
             if participants is not None and participants.open_until:
-                self.coordination.keep_table_locks(transaction, participants.open_until)
+                self._commits.keep_table_locks(transaction, participants.open_until)
         self._end(transaction)
 
     def _note_commit(self, transaction: Transaction, *, is_counted: bool) -> None:
@@ -669,7 +681,7 @@ class TransactionManager:
             self._free_participants(transaction, transaction.participants)
             transaction.participants = None
         if transaction.buffer.moves:
-            self.coordination.note_moves(transaction)
+            self._commits.note_moves(transaction)
 
     def _free_participants(self, transaction: Transaction, participants: Participants) -> None:
         if len(transaction.buffer.writes) + len(participants.modes) > FREED_AT_ONCE:
@@ -699,7 +711,7 @@ class TransactionManager:
         buffer.forget_writes()
         if transaction.unique_checks is not None or transaction.maps is not None:
             transaction.give_back_memory()
-        self.coordination.end(transaction)
+        self._release_locks(transaction)
 
 
 def young_snapshot(transaction: Transaction, earliest: float) -> list[int]:

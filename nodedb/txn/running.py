@@ -26,7 +26,6 @@ if TYPE_CHECKING:
     from nodedb.storage.spill.space import SpillSpace
     from nodedb.txn.buffer.moves import Moves
     from nodedb.txn.checks import Checks
-    from nodedb.txn.coordination_facts import CoordinationFacts
     from nodedb.txn.locking.table_locks import TableLocks
     from nodedb.txn.locking.waiting import LockWaits
     from nodedb.txn.snapshots.timestamps import LocalTimestamps
@@ -42,6 +41,14 @@ class RunningIds(Protocol):
 
     def in_doubt(self, transaction: Transaction) -> AbstractContextManager[None]:
         """Keep reporting a transaction as running while its lost commit may still take effect."""
+
+
+class CoordinationKind(Protocol):
+    """What those modules may know of ``nodedb.txn.coordination.kinds.Coordination``."""
+
+    @property
+    def is_distributed(self) -> bool:
+        """Tell whether this is a member of a cluster."""
 
 
 class RunningTransactions(Protocol):
@@ -75,8 +82,8 @@ class RunningTransactions(Protocol):
         """The ids by which SQL knows transactions."""
 
     @property
-    def coordination(self) -> CoordinationFacts:
-        """The facts about the kind of coordination that is in force."""
+    def coordination(self) -> CoordinationKind:
+        """The kind of coordination that is in force."""
 
     @property
     def allocate_timestamp(self) -> Callable[..., int]:

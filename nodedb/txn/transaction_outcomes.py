@@ -47,7 +47,7 @@ class TransactionOutcomes:
     async def snapshot(self, own: Transaction, timestamp: int) -> SnapshotParts:
         """Describe which transactions a statement sees that reads at a timestamp."""
         with self._transaction(own.interrupts) as reader:
-            records = CommitRecords(self._manager.coordination.store_at(reader, timestamp))
+            records = CommitRecords(self._manager.coordination.rows.store_at(reader, timestamp))
             summary = await self._summary(records)
             seen = await self._extend(summary, await records.since(summary), reader)
         # As in PostgreSQL, a transaction holds back its own xmin but is not in its own list.
@@ -142,7 +142,7 @@ class TransactionOutcomes:
         manager = self._manager
         here = await self._ids.running()
         await manager.catch_up(reader.interrupts)  # This brings news of processes that have begun.
-        answers = await manager.coordination.ask_coordinators(
+        answers = await manager.coordination.coordinators.ask_coordinators(
             ListRunningIds(), list[int], reader.interrupts, lambda: here
         )
         return {number for answer in answers for number in answer}

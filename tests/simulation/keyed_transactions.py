@@ -53,7 +53,7 @@ class KeyedTransaction:
         self._transaction = self._manager.begin(self._manager._next_id, Interrupts())
         self._transaction.is_snapshot = level is not Level.READ_COMMITTED
         self._transaction.is_validated = level is Level.SERIALIZABLE
-        self.participants = node.router.coordination.participants_of(self._transaction)
+        self.participants = node.router.participants_of(self._transaction)
         self.participants.homes.update((prefix[:4], home) for prefix, home in HOMES.items())
         self.id, self.epoch = self.participants.id, self._transaction.epoch
         self._store = self._manager.statement_store(self._transaction)

@@ -66,7 +66,9 @@ class HomeTransaction(KeyedTransaction):
             # A statement that begins with a parent goes on to its children.
             tables = [table_of(key), *[table_of(CHILDREN)] * key.startswith(PARENTS)]
             given, coordination = world.newest_given, self._manager.coordination
-            is_local = await coordination.catch_up_in(transaction, tables, transaction.interrupts)
+            is_local = await coordination.snapshots.catch_up_in(
+                transaction, tables, transaction.interrupts
+            )
             self._next_statement()
             self._read_at = max(given, self._store.timestamp)
             world.paths["local snapshot"] += is_local

@@ -93,7 +93,7 @@ class SlotHolds:
     def _is_held(self, slot: ReplicationSlot, seconds: float) -> bool:
         if slot.node_id == self._replicator.node_id:
             return slot.name in self.held and self.is_of(self.held[slot.name], slot)
-        is_elsewhere = slot.node_id > 0 and not self._transactions.coordination.is_standalone
+        is_elsewhere = slot.node_id > 0 and self._transactions.coordination.is_distributed
         return is_elsewhere and self.unchanged_seconds(slot) < seconds
 
     def is_of(self, hold: SlotHold, slot: ReplicationSlot) -> bool:
@@ -139,7 +139,10 @@ class SlotHolds:
         def renewed(slot: ReplicationSlot | None) -> ReplicationSlot | None:
             if slot is None or not self.is_of(hold, slot):
                 return slot
-            if hold.confirmed <= slot.confirmed and self._transactions.coordination.is_standalone:
+            if (
+                hold.confirmed <= slot.confirmed
+                and not self._transactions.coordination.is_distributed
+            ):
                 return slot
             return replace(slot, confirmed=max(slot.confirmed, hold.confirmed))
 
@@ -173,7 +176,7 @@ class SlotHolds:
     async def catch_up(self) -> None:
         """Wait until this process knows all that has happened to slots before the call."""
         for attempts_left in reversed(
-            range(0 if self._transactions.coordination.is_standalone else ATTEMPTS_MAX)
+            range(ATTEMPTS_MAX if self._transactions.coordination.is_distributed else 0)
         ):
             if await self._try(Batch(()), attempts_left):
                 return

@@ -46,7 +46,9 @@ class JournalSource:
         """Return a timestamp that ``read`` may be given, above all commits before this call."""
         manager = self.transactions
         began = manager.replicator.now()
-        while not (timestamp := await manager.coordination.feed_horizon(began, interrupts)):
+        while not (
+            timestamp := await manager.coordination.journals.feed_horizon(began, interrupts)
+        ):
             if manager.replicator.now() > began + REQUEST_SECONDS:
                 raise unreachable(FIRST_DATA_GROUP, "it has no leader")
             await self.pause(interrupts, POLL_SECONDS)
@@ -54,7 +56,7 @@ class JournalSource:
 
     async def await_definitions(self, interrupts: Interrupts) -> None:
         """Wait until the catalog changes are applied here whose rows were read so far."""
-        await self.transactions.coordination.await_definitions(interrupts)
+        await self.transactions.coordination.journals.await_definitions(interrupts)
 
     async def read(
         self, requests: Mapping[int, PageRequest], interrupts: Interrupts
@@ -90,7 +92,9 @@ class JournalSource:
     async def _ask(self, group_id: int, request: JournalRequest) -> r.Answer:
         manager = self.transactions
         deadline = manager.replicator.now() + REQUEST_SECONDS
-        while (answer := await manager.coordination.read_journal(group_id, request)) is None:
+        while (
+            answer := await manager.coordination.journals.read_journal(group_id, request)
+        ) is None:
             if manager.replicator.now() > deadline:
                 raise unreachable(group_id, "this node's replica is behind")
             await manager.pause(POLL_SECONDS)

@@ -91,7 +91,7 @@ async def wait_for_lockers(
 async def _writers(
     manager: TransactionManager, question: WhoWrites, interrupts: Interrupts
 ) -> list[Writer]:
-    answers = await manager.coordination.ask_coordinators(
+    answers = await manager.coordination.coordinators.ask_coordinators(
         question, list[Writer], interrupts, lambda: writers_here(manager.locks, question.table_id)
     )
     return [writer for answer in answers for writer in answer]
@@ -102,7 +102,7 @@ async def _waiting_for(
 ) -> set[int]:
     """Return those of the writers' sessions that wait for the builder, or behind others who do."""
     sessions = {process_id for process_id, _ in writers}
-    return await manager.coordination.waiting_for(builder, sessions, interrupts)
+    return await manager.coordination.locks.waiting_for(builder, sessions, interrupts)
 
 
 def _deadlock(*, builder: int, writer: int) -> DeadlockDetected:

@@ -261,7 +261,7 @@ class SchemaChanges:
 
     async def all_rows(self, interrupts: Interrupts) -> list[Row]:
         """Return those of all processes."""
-        answers = await self._services.transactions.coordination.ask_coordinators(
+        answers = await self._services.transactions.coordination.coordinators.ask_coordinators(
             ListBuilds(), list[_ProgressRow], interrupts, self.rows
         )
         return [row for answer in answers for row in answer]

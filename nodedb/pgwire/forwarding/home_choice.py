@@ -167,7 +167,7 @@ class UpstreamChoice:
         session = self._session
         if session.settings.is_snapshot and not is_in_block:
             return False
-        snapshots = session.node.transactions.coordination.replica_snapshots()
+        snapshots = session.node.transactions.coordination.snapshots.replica_snapshots()
         if snapshots is None or not snapshots.follows_vshard(vshard):
             return False
         return not snapshots.readers.lacked or not any(

@@ -118,7 +118,9 @@ async def _index_rows(session: SessionContext) -> Rows:
 
 
 async def _size_rows(session: SessionContext) -> Rows:
-    await session.node.transactions.coordination.catch_up_replicas()  # As ``pg_table_size`` does.
+    await (
+        session.node.transactions.coordination.snapshots.catch_up_replicas()
+    )  # As ``pg_table_size`` does.
     oids = [each.id for _, table in _stored(session) for each in (table, *table.indexes)]
     rows: Rows = []
     now = session.node.clock.monotonic

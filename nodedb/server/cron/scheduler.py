@@ -141,7 +141,7 @@ class Scheduler:
 
     async def _runs_elsewhere(self) -> list[message.RunReport] | None:
         """Ask the other processes for their runs; None if one of them cannot tell yet."""
-        answers = await self._node.transactions.coordination.order_coordinators(
+        answers = await self._node.transactions.coordination.coordinators.order_coordinators(
             SCHEDULER_REST, message.encode(self._settled), Interrupts(), _no_others
         )
         found = [message.answers.decode(each) for each in answers if each]

@@ -23,7 +23,7 @@ from nodedb.server.member.transactions.key_change_calls import KeyChangeCalls
 from nodedb.server.member.transactions.room_calls import RoomCalls
 from nodedb.server.member.transactions.transaction_heartbeats import TransactionHeartbeats
 from nodedb.server.member.transactions.wait_calls import WaitCalls
-from nodedb.txn.coordination.distributed import DistributedCoordination
+from nodedb.txn.coordination.kinds import distributed_coordination
 from nodedb.txn.groups.coordinator import Coordinator
 from nodedb.txn.groups.local_groups import LocalGroups
 from nodedb.txn.groups.routing import Routing
@@ -102,7 +102,7 @@ class DataGroups:
     def _begin_routing(self) -> None:
         """Open the local replicas, answer other processes, and ask for an epoch."""
         member, manager, liveness = self._member, self._transactions, self._member.liveness
-        manager.use(DistributedCoordination(manager, self.router, liveness, member.follower_reads))
+        manager.use(distributed_coordination(self.router, liveness, member.follower_reads))
         self._is_routing = True
         self._replicator.decouple_groups()
         self.decided.attach(self.router)

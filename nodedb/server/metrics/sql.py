@@ -98,7 +98,7 @@ def _at_homes(sessions: NodeContext) -> Iterator[Metric]:
     yield CounterMetricFamily(
         "nodedb_local_snapshots",
         "Snapshots that this node has taken without the oracle, as the leader of a home",
-        value=sessions.transactions.coordination.local_snapshot_count(),
+        value=sessions.transactions.coordination.snapshots.local_snapshot_count(),
     )
     yield CounterMetricFamily(
         "nodedb_home_sequence_values",
@@ -108,11 +108,11 @@ def _at_homes(sessions: NodeContext) -> Iterator[Metric]:
 
 
 def _at_followers(sessions: NodeContext) -> Iterator[Metric]:
-    snapshots = sessions.transactions.coordination.replica_snapshots()
+    snapshots = sessions.transactions.coordination.snapshots.replica_snapshots()
     yield CounterMetricFamily(
         "nodedb_snapshot_grants",
         "Snapshots that this node has granted to other processes, each for many statements",
-        value=sessions.transactions.coordination.grant_count(),
+        value=sessions.transactions.coordination.snapshots.grant_count(),
     )
     yield CounterMetricFamily(
         "nodedb_replica_reads",

@@ -99,7 +99,7 @@ class VitalsMeter:
             for peer, match_index in group.match_indexes:
                 if peer != node.node_id:
                     behind[peer] += max(group.last_index - match_index, 0)
-        snapshots = node.transactions.coordination.replica_snapshots()
+        snapshots = node.transactions.coordination.snapshots.replica_snapshots()
         homes = None if node.forwarding is None else node.forwarding.homes
         return Vitals(
             node_id=node.node_id,

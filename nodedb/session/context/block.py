@@ -384,7 +384,7 @@ class TransactionBlock:
 
         Unless its session reads at replicas, it may do so only for replicated tables.
         """
-        transaction, mirrors = self.transaction, self._manager.coordination.mirrors()
+        transaction, mirrors = self.transaction, self._manager.coordination.snapshots.mirrors()
         if transaction is None or mirrors is None or transaction.epoch != self._manager.epoch:
             return ()
         if self._reads_at_replicas():
@@ -396,7 +396,7 @@ class TransactionBlock:
     def _reads_at_replicas(self) -> bool:
         return (
             self._settings.reads_at_replicas
-            and self._manager.coordination.replica_snapshots() is not None
+            and self._manager.coordination.snapshots.replica_snapshots() is not None
         )
 
     def _carries_any_reads(self) -> bool:

@@ -237,7 +237,7 @@ async def new_context(
     if granted is None:
         store = session.node.transactions.statement_store(transaction)
     else:
-        store = session.node.transactions.coordination.store_at(transaction, granted.timestamp)
+        store = session.node.transactions.coordination.rows.store_at(transaction, granted.timestamp)
         store.scope.read_by(granted)
     if is_distributed:
         tables = None if plan is None else plan.snapshot_tables(session.catalog)
@@ -278,7 +278,7 @@ async def _catch_up(
     if reads != "any" and not (transaction.is_snapshot or session.reads_newest):
         tables = () if plan is None or reads == "none" else plan.snapshot_tables(session.catalog)
     if tables is not None:
-        return await manager.coordination.catch_up_in(
+        return await manager.coordination.snapshots.catch_up_in(
             transaction, tables, session.interrupts, within
         )
     await manager.catch_up(session.interrupts)
@@ -373,7 +373,7 @@ async def fetch_row(
     manager, transaction = session.node.transactions, session.block.transaction
     assert transaction is not None
     if not transaction.is_snapshot and session.trace is None:
-        encoded, fetch = codec.rows.key(key), manager.coordination.fetch_row
+        encoded, fetch = codec.rows.key(key), manager.coordination.rows.fetch_row
         answer = await fetch(encoded, codec.vshard(encoded, key), session.interrupts)
         if answer is not None and session.leadership.may_serve:
             (payload,) = answer.payloads
@@ -495,7 +495,9 @@ def _catch_up_now(
     if transaction.is_snapshot and transaction.snapshot:
         return False
     tables = None if transaction.is_snapshot else plan.snapshot_tables(session.catalog)
-    return session.node.transactions.coordination.catch_up_now(transaction, tables, within)
+    return session.node.transactions.coordination.snapshots.catch_up_now(
+        transaction, tables, within
+    )
 
 
 def admit_nested_write(

@@ -57,7 +57,7 @@ async def snapshot_rows(
     timestamp = (caller or await _next_store(session)).timestamp
     manager, transaction = session.node.transactions, session.block.transaction
     assert transaction is not None
-    store = manager.coordination.store_at(transaction, timestamp)
+    store = manager.coordination.rows.store_at(transaction, timestamp)
     return ObjectRows(tables, store, session.checkpoint), timestamp
 
 

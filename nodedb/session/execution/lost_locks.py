@@ -20,7 +20,7 @@ async def confirmed(session: SessionContext, error: SqlError) -> SqlError:
         return error
     if transaction.is_active and error.sqlstate.startswith(_CAUSED_BY_ROWS):
         try:
-            await session.node.transactions.coordination.confirm_locks(transaction)
+            await session.node.transactions.coordination.locks.confirm_locks(transaction)
         except SqlError as other:
             return other
     return error

@@ -342,7 +342,7 @@ def suited_plan(
         return suited
     if any(each and each.rows for _, each in storages_of(session, prepared)):
         return suited  # A copy of the former storage has the former types.
-    if not session.node.transactions.coordination.may_use_copies(
+    if not session.node.transactions.coordination.snapshots.may_use_copies(
         is_stale_read=session.is_stale_read
     ):
         return suited

@@ -54,7 +54,7 @@ async def granted_snapshot(
     """Wait for a READ COMMITTED statement's snapshot at a follower; None if it needs another."""
     if transaction.is_snapshot or session.reads_newest or session.block.is_placed:
         return None
-    snapshots = session.node.transactions.coordination.replica_snapshots()
+    snapshots = session.node.transactions.coordination.snapshots.replica_snapshots()
     if snapshots is None or not suits_replica(session, plan):
         return None
     tables = plan.snapshot_tables(session.catalog) or ()
@@ -75,7 +75,10 @@ async def read_snapshot_at_follower(
     The first such statement in each group waits for a grant, and the others use the same one.
     A read in the past needs none, if its timestamp is closed.
     """
-    snapshots, block = session.node.transactions.coordination.replica_snapshots(), session.block
+    snapshots, block = (
+        session.node.transactions.coordination.snapshots.replica_snapshots(),
+        session.block,
+    )
     if snapshots is None or session.reads_newest or not suits_replica(session, plan):
         return
     tables, participants = plan.snapshot_tables(session.catalog) or (), block.participants
@@ -154,7 +157,7 @@ class QuerySnapshots:
         """Return the rows at a timestamp that is recent for the tables; 0: at the block's."""
         transaction = self._block.transaction or self._reader
         if timestamp:
-            store = self._manager.coordination.store_at(transaction, timestamp)
+            store = self._manager.coordination.rows.store_at(transaction, timestamp)
         else:
             store = self._manager.statement_store(transaction)
         store.scope.note_led_here(is_partial=timestamp != 0)

@@ -53,7 +53,10 @@ async def tenant_by_key(
         return None
     table, codec = by_key[0], codec_of(by_key[0])
     index = codec.index_by_id[codec.key_index_id]
-    key, fetch = index.entry_key(values, ())[0], session.node.transactions.coordination.fetch_row
+    key, fetch = (
+        index.entry_key(values, ())[0],
+        session.node.transactions.coordination.rows.fetch_row,
+    )
     answer = await fetch(key, index.vshard_of(key), session.interrupts)
     if answer is None or (pointer := answer.payloads[0]) is None:
         return None

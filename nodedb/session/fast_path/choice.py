@@ -104,9 +104,9 @@ def _query(
         return FastCompiled(session, prepared, plan)
     if plan.site <= ExecutionSite.ROWS:
         coordination = session.node.transactions.coordination
-        if coordination.replica_snapshots() is not None and suits_replica(session, plan):
+        if coordination.snapshots.replica_snapshots() is not None and suits_replica(session, plan):
             return ReplicaQuery(session, prepared, plan)
-        kind = FastTableQuery if coordination.has_one_log else FastCompiled
+        kind = FastCompiled if coordination.is_distributed else FastTableQuery
         return kind(session, prepared, plan)
     # A function such as ``txid_current`` leaves more to commit than a reader does.
     is_plain = plan.site is not ExecutionSite.EFFECTS or plan.bound.runs_routines

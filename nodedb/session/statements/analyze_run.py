@@ -161,7 +161,7 @@ class AnalyzeRun:
         if not self._has_caught_up:
             self._has_caught_up = True
             await self.interrupts.wait(
-                started(self._node.transactions.coordination.catch_up_replicas())
+                started(self._node.transactions.coordination.snapshots.catch_up_replicas())
             )
 
     async def _analyze(self, table: Table) -> _Found:

@@ -50,7 +50,9 @@ def place_properties(
             _data_group(session, group_id, asked, timing=options.timing)
             for group_id, asked in sorted(traffic.items())
         ]
-    trips = session.node.transactions.coordination.shown_round_trips(session.interrupts.round_trips)
+    trips = session.node.transactions.coordination.coordinators.shown_round_trips(
+        session.interrupts.round_trips
+    )
     if options.analyze and options.summary and trips is not None:
         found["Round Trips"] = trips
     return found

@@ -156,7 +156,9 @@ async def vacuum_everywhere(
     payload = msgspec.msgpack.encode(_VacuumOrder(is_full))
     here = partial(_vacuum_here, node, interrupts, is_full=is_full)
     coordination = node.transactions.coordination
-    answers = await coordination.order_coordinators(MAINTENANCE, payload, interrupts, here)
+    answers = await coordination.coordinators.order_coordinators(
+        MAINTENANCE, payload, interrupts, here
+    )
     return sorted(each.decode() for each in answers if each)
 
 

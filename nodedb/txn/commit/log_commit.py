@@ -181,11 +181,9 @@ def entries_of(
         clear = ClearStorage(tuple(buffer.cleared))
         entries.append((group_id, encode_log_command(clear), clear))
     if catalog_change is not None:
-        command = CatalogCommand(catalog_change, running.coordination.catalog_fence)
+        command = CatalogCommand(catalog_change)
         if rows_at:
-            command = CatalogChangeWithRows(
-                catalog_change, running.coordination.catalog_fence, 0, rows_at
-            )
+            command = CatalogChangeWithRows(catalog_change, 0, 0, rows_at)
         entries.append((METADATA_GROUP, encode_command(command), command))
     return entries
 

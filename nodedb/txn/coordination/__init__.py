@@ -1,21 +1,18 @@
-"""One object for each kind of coordination: standalone, and distributed in a cluster.
+"""Everything that a standalone node and a member of a cluster do differently with transactions.
 
-``protocol.Coordination`` lists everything that depends on the kind: how a statement gets its
-snapshot and its rows, how a transaction commits, how it commits DDL, and what it frees at its end::
+Each file is one job. It has the job's interface, and a class for each kind of coordination:
 
-    Coordination                      protocol.py
-        OneLogCoordination            one_log.py: all rows are in the first data group
-            StandaloneCoordination    one_log.py
-        RoutedCoordination            routed.py: keys are routed to data groups
-            DistributedCoordination   distributed.py
+* ``snapshots``: where a statement's timestamp comes from.
+* ``rows``: the store through which it reads and writes.
+* ``locks``: what is released at a savepoint and at the end, and who waits for whom.
+* ``commits``: how a transaction commits, with or without DDL.
+* ``quiet_moments``: moments without a half committed catalog change.
+* ``journals``: how the change feed reads the groups.
+* ``coordinators``: questions to all processes.
 
-``nodedb.server.older_clusters`` derives two more kinds from the two middle classes.
+``kinds`` puts them together as ``TransactionManager.coordination``. A process starts with the
+standalone kind. A member replaces it once, before it has an epoch or a leader term.
 
-A process has one such object, ``TransactionManager.coordination``, and starts with the standalone
-kind. In a member of a cluster, ``nodedb.server.node.coordination`` replaces it. That happens while
-the process has no leader term and no commit in flight, so a commit ends under the kind under which
-it began. Do not keep the object, or one of its bound methods, from one statement to the next.
-
-Code elsewhere calls a method. Only a few files ask for the kind itself
-(``nodedb.txn.coordination_facts``), and ``tests/tidy/test_coordination.py`` counts them.
+Code elsewhere calls a part's method. Only a few files ask for the kind itself, and
+``tests/tidy/test_coordination.py`` counts them.
 """

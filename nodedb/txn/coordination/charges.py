@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from nodedb.kv.replication.write_throttle import Charge
 
 if TYPE_CHECKING:
-    from nodedb.txn.coordination.protocol import Coordination
+    from nodedb.txn.coordination.kinds import Coordination
     from nodedb.txn.transaction import Transaction
 
 KEY_BYTES: Final = 100
@@ -23,6 +23,6 @@ def charge_of(transaction: Transaction, coordination: Coordination) -> Charge | 
         return None
     group_ids = None
     if type(writes) is dict and len(writes) <= ROUTED_KEYS_MAX:
-        group_ids = coordination.groups_with(vshard for _, _, vshard, _ in writes.values())
+        group_ids = coordination.rows.groups_with(vshard for _, _, vshard, _ in writes.values())
     byte_count = transaction.buffer.byte_count + KEY_BYTES * len(writes)
     return Charge(transaction.process_id, byte_count, group_ids)

@@ -101,8 +101,8 @@ class RoutedLocker(RowLocker):
         """Try a few ids for one whose group has locks of the transaction."""
         router, groups = self.routed.router, self.participants.lock_leases
         if not groups or codec.home or len(codec.table.clustering_key) > 1:
-            return router.coordination.take_rowids(1)
-        first = router.coordination.take_rowids(_ROWID_TRIES)
+            return router.take_rowids(1)
+        first = router.take_rowids(_ROWID_TRIES)
         for rowid in range(first, first + _ROWID_TRIES):
             if router.routing.group_at(vshard_of(codec.rows.key((rowid,))[6:])) in groups:
                 return rowid
@@ -415,7 +415,7 @@ class RoutedLocker(RowLocker):
         """Scan the range at a fresh timestamp."""
         await self.routed.catch_up(())
         router, interrupts = self.routed.router, self.transaction.interrupts
-        timestamp = max(self.timestamp, router.coordination.fresh_timestamp())
+        timestamp = max(self.timestamp, router.batches.recent)
         span = min(keys), max(keys) + b"\0"
         groups = router.routing.groups_of(span[0])
         answers = await self.participants.scan_at(

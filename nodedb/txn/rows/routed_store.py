@@ -193,7 +193,7 @@ class RoutedStore(StatementStore):
 
     def fresh_timestamp(self) -> int:
         """Return the process's newest timestamp, unless this view has a later one."""
-        return max(self.timestamp, self.routed.router.coordination.fresh_timestamp())
+        return max(self.timestamp, self.routed.router.batches.recent)
 
     def _at_home(self, key: bytes) -> RowView | None:
         """Return a view that reads a key's table as a standalone node would, if it may.
@@ -546,7 +546,7 @@ class RoutedStore(StatementStore):
 
     def take_rowids(self, count: int) -> int:
         """Take them from the stock that the oracle has sent."""
-        return self.routed.router.coordination.take_rowids(count)
+        return self.routed.router.take_rowids(count)
 
     def lost_row(self, codec: TableCodec, clustering: Values) -> RoutedLostRow:
         """Return what deletes the row at its leader."""

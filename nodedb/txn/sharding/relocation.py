@@ -200,9 +200,7 @@ class Relocation:
                 raise SerializationFailure("something else is wanted by now")
             name = participants.id if timestamp else 0
             moment = timestamp or self._decisions.fresh_timestamp()
-            return MoveVshards(
-                step.target, step.vshards, moment, name, self._running.coordination.catalog_fence
-            )
+            return MoveVshards(step.target, step.vshards, moment, name, self._running.leader_term)
 
         return make
 

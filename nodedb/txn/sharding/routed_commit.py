@@ -15,7 +15,7 @@ from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
 from nodedb.kv.group import APPLY_SLICE_ROWS
-from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID
+from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, PREFIX
 from nodedb.kv.log_commands import (
     RowWrites,
     Write,
@@ -31,6 +31,8 @@ from nodedb.txn.groups.coordinator import FRESH_SECONDS
 from nodedb.txn.groups.refusals import outcome_unknown
 from nodedb.txn.replicated import gates
 from nodedb.txn.sharding.streamed_writes import StreamedWrites
+from nodedb.txn.snapshots.timestamps import leader_has_changed
+from sql.errors import StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -66,7 +68,7 @@ def _is_streamed(router: Router, transaction: Transaction) -> bool:
     """Tell whether a transaction's writes go from its buffer straight into chunks."""
     writes, participants = (
         transaction.buffer.writes,
-        router.coordination.participants_of(transaction),
+        router.participants_of(transaction),
     )
     return isinstance(writes, LargeBuffer) and participants.is_surely_long(
         len(writes), transaction.buffer.byte_count
@@ -86,7 +88,7 @@ def commit_rows(router: Router, transaction: Transaction) -> Waiter[int]:
     waiter: Waiter[int] = Waiter()
 
     async def run() -> None:
-        await (begun or router.coordination.commit_by_requests(transaction, None))
+        await (begun or _commit_by_requests(router, transaction, None))
 
     def ended(error: BaseException | None) -> None:
         if error is None:
@@ -108,7 +110,7 @@ async def commit(
     elif catalog_change is None and (begun := _begin_short_commit(router, transaction)) is not None:
         transaction.commit_timestamp = await begun
     else:
-        index = await router.coordination.commit_by_requests(transaction, catalog_change)
+        index = await _commit_by_requests(router, transaction, catalog_change)
     router.clear(transaction.buffer.cleared)
     return index
 
@@ -129,7 +131,7 @@ def _begin_short_commit(router: Router, transaction: Transaction) -> Waiter[int]
         or transaction.buffer.moves
     ):
         return None
-    participants = router.coordination.participants_of(transaction)
+    participants = router.participants_of(transaction)
     if participants.is_overtaken or not participants.id:
         return None
     if router.mirrors.tables:
@@ -254,7 +256,25 @@ def _admitted(
     return found
 
 
-async def commit_by_requests(
+async def _commit_by_requests(
+    router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
+) -> int:
+    """Commit, and remember meanwhile in which tables rows change their keys."""
+    changes, moves = router.key_changes, transaction.buffer.moves
+    tables = sorted({move.key[: PREFIX.size] for move in moves})
+    changes.begin(tables)
+    try:
+        return await _commit_in_groups(router, transaction, catalog_change)
+    except StatementCompletionUnknown:
+        if tables:
+            participants = transaction.participants
+            changes.note_unknown(participants.open_until if participants else 0)
+        raise
+    finally:
+        changes.end(tables)
+
+
+async def _commit_in_groups(
     router: Router, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
 ) -> int:
     """Hand the writes to their groups and commit there. Returns the catalog change's index."""
@@ -270,7 +290,8 @@ async def commit_by_requests(
     router.running.check_epoch(transaction)
     if catalog_change is not None and catalog_change() is not None:
         prepared = participants if is_prepared else None
-        index = await router.coordination.decide_ddl(transaction, prepared, catalog_change)
+        assert router.decisions.ordered is not None
+        index = await router.decisions.ordered.commit(transaction, prepared, catalog_change)
         if prepared is None:
             router.leave(transaction)
         return index
@@ -288,13 +309,11 @@ def _relies_on_groups(transaction: Transaction) -> bool:
 
 async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     """Give each write to the group that has its vshard, which stays there from now on."""
-    if not router.coordination.participants_of(transaction).id:
-        await router.coordination.catch_up(transaction.interrupts)
-    router.coordination.check_name(transaction)
-    participants, writes = (
-        router.coordination.participants_of(transaction),
-        transaction.buffer.writes,
-    )
+    if not router.participants_of(transaction).id:
+        await router.batches.catch_up(transaction.interrupts)
+    participants, writes = router.participants_of(transaction), transaction.buffer.writes
+    if not participants.id:
+        raise leader_has_changed()
     if transaction.record is not None:
         participants.timestamp_count = transaction.record.timestamp_count
     participants.check_cancel = transaction.check_cancel
@@ -302,14 +321,21 @@ async def _hand_over_writes(router: Router, transaction: Transaction) -> None:
     if isinstance(writes, LargeBuffer) and _is_streamed(router, transaction):
         stream, spilled = StreamedWrites(router, writes), participants.spilled
         vshards = await stream.measure(transaction.check_cancel)
-        await router.coordination.hold_writes(transaction, participants, vshards)
+        await _tell_moves(transaction, participants)
+        await router.relocation.pin(participants, vshards)
         stream.route(0 if spilled is None else spilled.replaced_bytes(len(writes)))
         participants.take_long(stream, stream.needed)
         return
-    await router.coordination.hold_writes(transaction, participants, None)
+    await _tell_moves(transaction, participants)
+    await router.relocation.pin_unlocked(transaction.buffer, participants)
     await participants.take_writes(
         (
             (group_of(key, vshard), (vshard, key, payload))
             for key, (_, payload, vshard, _) in writes.items()
         )
     )
+
+
+async def _tell_moves(transaction: Transaction, participants: Participants) -> None:
+    if transaction.buffer.moves:
+        await participants.tell_moves(transaction.buffer.moves)

@@ -7,23 +7,26 @@ has one.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Protocol
+from typing import TYPE_CHECKING, Final
 
+from cluster.ids import FIRST_DATA_GROUP
 from cluster.metadata.oracle import pack_timestamp
 from nodedb.kv.requests import request as r
+from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.commit.decisions import Decisions
+from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.groups.key_changes import KeyChanges
 from nodedb.txn.groups.local_groups import ColdKey, LocalGroups, NotLocal
+from nodedb.txn.groups.refusals import unreachable
+from nodedb.txn.participants import Level, Participants
 from nodedb.txn.replicated.mirrors import Mirrors
 from nodedb.txn.sharding.relocation import Relocation
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
+    from collections.abc import Awaitable, Callable, Mapping, Sequence
 
-    from nodedb.runtime.waiter import Interrupts
     from nodedb.txn.groups.coordinator import Coordinator
     from nodedb.txn.groups.routing import Routing
-    from nodedb.txn.participants import Participants
     from nodedb.txn.running import RunningTransactions
     from nodedb.txn.snapshots.granting import Granting
     from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
@@ -35,62 +38,12 @@ RECENT_MS: Final = 5_000
 """Garbage collection keeps the versions of so recent a snapshot anyway."""
 CLEAR_SECONDS: Final = 0.1
 """How long dropped storage is gathered before the groups are told of it."""
-
-
-class RouterCoordination(Protocol):
-    """What the router's users need of ``nodedb.txn.coordination.routed.RoutedCoordination``."""
-
-    async def catch_up(self, interrupts: Interrupts) -> None:
-        """Make the next snapshots show all that was committed before this call."""
-
-    async def settle(self, start: bytes, end: bytes) -> None:
-        """Wait until the local replica has all committed system rows of a key range."""
-
-    def replica_snapshots(self) -> ReplicaSnapshots | None:
-        """Return what gets strong snapshots for this process's followers, if it can have any."""
-
-    def fresh_timestamp(self) -> int:
-        """Return a timestamp to read at, which is as fresh as the last ``catch_up``."""
-
-    def take_rowids(self, count: int) -> int:
-        """Return the first of ``count`` row ids. Raises NotLocal if ``catch_up`` must get more."""
-
-    def participants_of(self, transaction: Transaction) -> Participants:
-        """Return a transaction's state in the data groups, and create it if there is none yet."""
-
-    def check_name(self, transaction: Transaction) -> None:
-        """Raise LeaderChanged (40001) unless the transaction has a unique name in the groups."""
-
-    def unlock_rows(self, transaction: Transaction, released: Sequence[Hashable]) -> None:
-        """Release at the leaders the row locks that were just released in this process."""
-
-    async def hold_writes(
-        self, transaction: Transaction, participants: Participants, vshards: set[int] | None
-    ) -> None:
-        """Keep the vshards that a transaction is about to write where they are.
-
-        ``vshards`` has them all, if the caller has found them already.
-        """
-
-    async def commit_by_requests(
-        self, transaction: Transaction, catalog_change: Callable[[], bytes | None] | None
-    ) -> int:
-        """Commit a transaction that cannot take the short way. Returns its change's index."""
-
-    async def decide_ddl(
-        self,
-        transaction: Transaction,
-        participants: Participants | None,
-        catalog_change: Callable[[], bytes | None],
-    ) -> int:
-        """Prepare the participants, and let a catalog change decide for them. Returns its index."""
+_READ_COMMITTED: Final = Level.READ_COMMITTED
 
 
 class Router:
     """One process's router. ``has_lease()`` tells whether it is the metadata leader right now."""
 
-    coordination: RouterCoordination
-    """The kind of coordination that uses this router. It is set when routing begins."""
     batches: BatchedTimestamps
     """Set before distributed coordination (``nodedb.server.member.groups.group_timestamps``)."""
     snapshots: LocalSnapshots
@@ -121,6 +74,43 @@ class Router:
         self.mirrors = Mirrors(running, coordinator, routing, local)
         self._dropped: list[bytes] = []
         local.route_by(routing)
+
+    def participants_of(self, transaction: Transaction) -> Participants:
+        """Return a transaction's state in the data groups, and create it if there is none yet.
+
+        Its name stays 0 while the stock is empty, so that statements without rows need no oracle.
+        """
+        participants = transaction.participants
+        if participants is None:
+            participants = transaction.participants = Participants(
+                self.coordinator, self.batches.take_name(), _READ_COMMITTED, self.local
+            )
+            participants.interrupts = transaction.interrupts
+        elif not (participants.id and participants.epoch):
+            participants.id = self.batches.take_name()  # It has done nothing yet.
+        participants.epoch = transaction.epoch
+        return participants
+
+    def take_rowids(self, count: int) -> int:
+        """Return the first of ``count`` row ids. Raises NotLocal if ``catch_up`` must get more."""
+        if first := self.batches.take_rowids(count):
+            return first
+        raise NotLocal
+
+    async def settle(self, start: bytes, end: bytes) -> None:
+        """Wait until the local replica has all committed system rows of a range. Raises 57P03."""
+        await self.batches.catch_up(Interrupts())
+        # A scan makes the leader wait for the pending writes.
+        await self.tell(FIRST_DATA_GROUP, r.Scan(start, end, self.batches.recent, 1))
+        leaders = self.coordinator
+        applied, _ = await leaders.until_served(FIRST_DATA_GROUP, r.AskApplied(), REQUEST_SECONDS)
+        assert isinstance(applied, r.AppliedUpTo)
+        deadline = leaders.now() + REQUEST_SECONDS
+        replica = self.running.replicator.replicas[FIRST_DATA_GROUP]
+        while replica.applied_index < applied.index or replica.core.is_withdrawn:
+            if leaders.now() > deadline:
+                raise unreachable(FIRST_DATA_GROUP, "this node's replica is behind")
+            await leaders.pause(PAUSE_SECONDS_MIN)
 
     def is_local(self, vshard: int) -> bool:
         """Tell whether this process leads a vshard's group."""
@@ -184,5 +174,5 @@ class Router:
 
 
 async def _assume_room(needed: Mapping[int, int], *, is_deletion: bool) -> None:
-    """Leave it to the leaders to refuse a chunk, as central coordination does."""
+    """Leave it to the leaders to refuse a chunk."""
     del needed, is_deletion

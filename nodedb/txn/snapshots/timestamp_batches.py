@@ -14,8 +14,11 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final, Protocol
 
+from cluster.ids import METADATA_GROUP
 from nodedb.kv.requests import request as r
-from nodedb.runtime.waiter import Waiter
+from nodedb.runtime.waiter import Interrupts, Waiter
+from nodedb.txn.groups.concurrent import interruptible
+from nodedb.txn.groups.coordinator import REQUEST_SECONDS
 
 if TYPE_CHECKING:
     from collections.abc import Generator
@@ -115,6 +118,20 @@ class BatchedTimestamps:
         if timestamp:
             self._hear(timestamp)
         return timestamp > 0
+
+    async def catch_up(self, interrupts: Interrupts) -> None:
+        """Make ``recent`` show all that was committed before this call. Raises 57P03."""
+        if self.renew():
+            return
+        leaders = self._leaders
+        interrupts.round_trips += leaders.distances.to_leader(METADATA_GROUP)
+        deadline = leaders.now() + REQUEST_SECONDS
+        try:
+            await interrupts.wait(self.allocate().join())
+        except r.Unanswered:
+            # If this process has hung meanwhile, it still needs time to find the leader.
+            seconds = max(deadline - leaders.now(), REQUEST_SECONDS / 2)
+            await interruptible(leaders.timestamp(seconds), interrupts)
 
     def take_name(self) -> int:
         """Return a timestamp of the past as a unique name; 0 until a request is answered."""

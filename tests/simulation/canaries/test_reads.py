@@ -17,10 +17,10 @@ from nodedb.kv.requests import request as r
 from nodedb.kv.requests.request_locks import InspectKeys
 from nodedb.server.member.groups.group_timestamps import GroupTimestamps
 from nodedb.server.member.leadership import leadership
-from nodedb.txn.coordination.distributed import DistributedCoordination
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.sharding.router import Router
+from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps
 from tests.lib.small_cluster import Task
 from tests.simulation.canaries.cluster_scene import A2, MISSED, A, B, ClusterScene, part, read
 from tests.simulation.canaries.table import Canary, each_of, nothing_awaited, require
@@ -180,15 +180,14 @@ def _newest_past_pending_writes(router, key, vshard):
     return router.local.showing(router.routing.group_at(vshard), ()).newest(key)
 
 
-async def _unless_it_has_any(coordination, interrupts, catch_up=DistributedCoordination.catch_up):
-    if not coordination.router.batches.renew() and not coordination.router.batches.recent:
-        await catch_up(coordination, interrupts)
+async def _unless_it_has_any(batches, interrupts, catch_up=BatchedTimestamps.catch_up):
+    if not batches.renew() and not batches.recent:
+        await catch_up(batches, interrupts)
 
 
-async def _from_stock(coordination, interrupts, catch_up=DistributedCoordination.catch_up):
-    batches = coordination.router.batches
+async def _from_stock(batches, interrupts, catch_up=BatchedTimestamps.catch_up):
     if not batches.renew():
-        await catch_up(coordination, interrupts)
+        await catch_up(batches, interrupts)
         batches.recent, batches.stock = getattr(batches, "stock", batches.recent), batches.recent
 
 
@@ -207,12 +206,12 @@ CANARIES = {
     "5 timestamps in stock": Canary(
         a_statement_begins_after_a_commit_elsewhere,
         MISSED,
-        (DistributedCoordination, "catch_up", _from_stock),
+        (BatchedTimestamps, "catch_up", _from_stock),
     ),
     "5 a snapshot without catching up": Canary(
         a_statement_begins_after_a_commit_elsewhere,
         MISSED,
-        (DistributedCoordination, "catch_up", _unless_it_has_any),
+        (BatchedTimestamps, "catch_up", _unless_it_has_any),
     ),
     "6 the newest row is read past pending writes": Canary(
         partial(an_acknowledged_commit_is_only_prepared, _without_timestamp),

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster.metadata.command import AbortChange
 from nodedb.kv.requests import request as r
 from nodedb.runtime.supervised import run_once
 from nodedb.txn.commit.ordered_changes import OrderedChanges
+from nodedb.txn.global_locks.ddl_requests import IsDeciding, ask_everybody, propose_by_leader
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -68,11 +70,11 @@ class DecidedChanges:
 
         See PROTOCOL rule 77.
         """
-        coordination = self._transactions.coordination
-        if transaction_id not in self._metadata.cluster.decisions and not (
-            await coordination.abort_change(transaction_id)
-        ):
-            return r.UNDECIDED
+        if transaction_id not in self._metadata.cluster.decisions:
+            liveness = self._member.liveness
+            if any(await ask_everybody(liveness, IsDeciding(transaction_id), bool)):
+                return r.UNDECIDED
+            await propose_by_leader(liveness, AbortChange(transaction_id))
         outcome = self._metadata.cluster.decisions.get(transaction_id, 0)
         if outcome:
             await self._await_definitions()
@@ -80,9 +82,7 @@ class DecidedChanges:
 
     async def _await_definitions(self) -> None:
         """Wait until all live processes have the catalog that the committed rows depend on."""
-        await self._transactions.coordination.all_applied(
-            self._metadata.cluster.catalog_order.index
-        )
+        await self._member.liveness.all_applied(self._metadata.cluster.catalog_order.index)
 
     def _finish_changes(self) -> None:
         """Tell all groups the outcomes of the decisions that the metadata group still records."""

@@ -97,7 +97,7 @@ class LeftStorage:
 
     async def _clear(self, group_id: int, left: set[_Index]) -> None:
         router = self._router
-        await router.coordination.settle(*RECORDS)  # This also brings the catalog up to date.
+        await router.settle(*RECORDS)  # This also brings the catalog up to date.
         # An index that is recorded for clearing may still have writers. It is cleared when they
         # have ended.
         left = left_among(left, self._metadata) - all_clears(router.running.group).keys()

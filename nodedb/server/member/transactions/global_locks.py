@@ -183,7 +183,8 @@ class GlobalLockWiring:
             case q.ProposeCommand():
                 return await self._propose(question.command)
             case q.IsDeciding():
-                return self._transactions.coordination.is_deciding(question.transaction_id)
+                router = self._transactions.router
+                return router is not None and router.decisions.is_deciding(question.transaction_id)
             case q.WhoWrites():
                 await self._liveness.applied(question.index)
                 return writers_here(self._transactions.locks, question.table_id)

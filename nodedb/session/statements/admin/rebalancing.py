@@ -146,7 +146,7 @@ async def split(
 ) -> None:
     """Give half of a group's load to an empty group, bootstrapped if need be. Raises 55000."""
     cluster = node.metadata.cluster
-    if node.transactions.coordination.is_standalone:
+    if not node.transactions.coordination.is_distributed:
         raise ObjectNotInPrerequisiteState(
             "a standalone node has one data group",
             hint="Start it as a member of a cluster, with --join.",
@@ -485,7 +485,7 @@ def _make_plan(
         stuck=stuck,
     )
     leaders = _leaders(node)
-    stores = Stores() if node.transactions.coordination.is_standalone else _stores(node, found)
+    stores = _stores(node, found) if node.transactions.coordination.is_distributed else Stores()
     loads, moving_count = _loads(node, found), len(cluster.wanted.keys() - stuck)
     return plan(loads, leaders, cpu, moving_count, limits, stores=stores, is_for_space=is_for_space)
 
@@ -554,7 +554,9 @@ async def _until_known(session: SessionContext) -> None:
     """Wait until all processes know of an order: an empty SHOW MIGRATIONS then means it is done."""
     node = session.node
     with suppress(CannotConnectNow, LeaderChanged):  # It stands all the same.
-        await node.transactions.coordination.all_applied(node.metadata.cluster.applied_index)
+        await node.transactions.coordination.coordinators.all_applied(
+            node.metadata.cluster.applied_index
+        )
 
 
 async def moving_rows(session: SessionContext) -> list[Row]:

@@ -44,7 +44,7 @@ async def _count(session: SessionContext, database_id: int) -> int:
     async def count_all() -> dict[int, int]:
         return {database_id: len(await _others(session, database_id)) + own}
 
-    answers = await session.node.transactions.coordination.ask_coordinators(
+    answers = await session.node.transactions.coordination.coordinators.ask_coordinators(
         CountSessions(), dict[int, int], session.interrupts, count_all
     )
     return sum(counts.get(database_id, 0) for counts in answers) - own

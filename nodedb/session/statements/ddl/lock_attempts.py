@@ -141,7 +141,7 @@ class LockAttempts:
         once, because only the lock table can let that block pass.
         """
         session, closed_at = self._session, self._clock.monotonic()
-        waiting_for = session.node.transactions.coordination.waiting_for
+        waiting_for = session.node.transactions.coordination.locks.waiting_for
         for claim in tables:
             while True:
                 seconds = self._clock.monotonic() - closed_at

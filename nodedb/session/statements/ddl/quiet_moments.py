@@ -28,7 +28,7 @@ async def oldest_locker(session: SessionContext, table_id: int, mode: int) -> tu
     Both are zero if there is none.
     """
     manager, question = session.node.transactions, OldestLocker(table_id, mode, session.process_id)
-    answers = await manager.coordination.ask_coordinators(
+    answers = await manager.coordination.coordinators.ask_coordinators(
         question, tuple[float, int], session.interrupts, partial(oldest_here, manager, question)
     )
     return max(answers, default=(0.0, 0))

@@ -51,7 +51,7 @@ async def _catch_up(session: SessionContext) -> None:
     if not session.is_stale_read:
         # The wall clock may have been set back since the start.
         seconds_ago = max(session.now() - session.query_start, 0) / 1e6
-        await session.node.transactions.coordination.catch_up_replicas(seconds_ago)
+        await session.node.transactions.coordination.snapshots.catch_up_replicas(seconds_ago)
 
 
 async def bytes_of_each(
@@ -155,7 +155,7 @@ async def measure_database(
 ) -> None:
     """Give an account its database's committed size. It cannot shrink while a group is silent."""
     began_at, committed_before = node.clock.monotonic(), account.committed_bytes
-    await interrupts.wait(started(node.transactions.coordination.catch_up_replicas()))
+    await interrupts.wait(started(node.transactions.coordination.snapshots.catch_up_replicas()))
     prefixes = _database_prefixes(node.metadata.catalog, account.database_id)
     total = floor = 0
     for at in range(0, len(prefixes), PREFIXES_MAX):

@@ -104,7 +104,7 @@ async def cost_rows(session: SessionContext, window_seconds: int | None = None) 
     """Return the rows of ``statement_costs``, by default for the session's window."""
     if window_seconds is None:
         window_seconds = int(session.settings.get("nodedb.statistics_window"))
-    shown_trips = session.node.transactions.coordination.shown_round_trips
+    shown_trips = session.node.transactions.coordination.coordinators.shown_round_trips
     rows: list[Row] = []
     for first, *others in await _gather(session, "forms' costs", report_costs, window_seconds):
         costs = first.costs

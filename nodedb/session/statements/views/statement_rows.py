@@ -132,7 +132,7 @@ async def report_texts(node: NodeContext, gateway_id: int = 0) -> list[CountedTe
     ]
     found = []
     for (user_id, database_id, text), entry in called:
-        trips = node.transactions.coordination.shown_round_trips(entry.round_trips)
+        trips = node.transactions.coordination.coordinators.shown_round_trips(entry.round_trips)
         account = None if gateway_id else entry.account
         shown = text if account is None else account.text
         number = entry.query_id if account is None else account.key[2]

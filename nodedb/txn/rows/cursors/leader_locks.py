@@ -81,7 +81,7 @@ class LeaderLocks:
         """Release the locks taken since ``owner.held`` had ``mark`` entries."""
         released = owner.held[mark:]
         self._router.running.locks.release_since(owner, mark)
-        self._router.coordination.unlock_rows(self._transaction, released)
+        self._participants.give_back(released)
 
     def try_plainly(self, key: bytes, vshard: int, mode: int) -> bool:
         """Lock a key without a request, if it was granted early or is free at a local leader."""

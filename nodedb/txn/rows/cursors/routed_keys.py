@@ -59,9 +59,7 @@ class RoutedKeys(ReadScope):
     ) -> None:
         self.router = router
         self.transaction = transaction
-        self.participants = transaction.participants or router.coordination.participants_of(
-            transaction
-        )
+        self.participants = transaction.participants or router.participants_of(transaction)
         self.timestamp = timestamp
         self.before_command = before_command
         self.is_led_here = False
@@ -206,8 +204,8 @@ class RoutedKeys(ReadScope):
         within = self.within if self.within.is_of_check else UNCONFINED
         timestamp = await router.snapshots.take(tables, interrupts, within) if tables else 0
         if not timestamp:
-            await router.coordination.catch_up(interrupts)
-            timestamp = router.coordination.fresh_timestamp()
+            await router.batches.catch_up(interrupts)
+            timestamp = router.batches.recent
         self.participants.checked_at = max(self.participants.checked_at, timestamp)
 
     # Reads
@@ -232,7 +230,7 @@ class RoutedKeys(ReadScope):
         if version is not None and version[0] <= self.timestamp:
             return version[1]
         group = self.router.local.showing(group_id, (key,), self.timestamp)
-        snapshots = None if group is not None else self.router.coordination.replica_snapshots()
+        snapshots = None if group is not None else self.router.replica_snapshots
         if snapshots and (granted := snapshots.held_by(participants, group_id, self.timestamp)):
             return granted.read(key, vshard, self.timestamp)
         if group is None or (

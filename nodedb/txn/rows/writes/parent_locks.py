@@ -94,7 +94,7 @@ async def _held_anywhere(routed: RoutedKeys, table: Table) -> Collection[str]:
         return listed
     router, transaction, participants = routed.router, routed.transaction, routed.participants
     await take_gate(router.running, transaction, router.mirrors.tables[table.id])
-    await router.coordination.catch_up(transaction.interrupts)  # This tells of all epochs.
+    await router.batches.catch_up(transaction.interrupts)  # This tells of all epochs.
     answers = await router.running.table_locks.ask_everybody(
         ListParentLocks(table.id), list[str], transaction.interrupts
     )
