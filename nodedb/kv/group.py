@@ -318,8 +318,8 @@ class DataGroup:
                 | VshardFence()
             ):
                 return self.records.apply(value, self.last_timestamp)
-            case Completed() if value.wrapped:
-                return self.apply(decode_log_command(value.wrapped), 0)
+            case Completed():
+                return self.apply(decode_log_command(value.wrapped), 0) if value.wrapped else None
             case CopyBegun() | CopiedRows() | SweptRows():
                 self._apply_hidden(value)
             case CopyAdvanced():

@@ -14,7 +14,6 @@ import secrets
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP, VSHARD_COUNT
 from cluster.membership.catalog import Identity
 from cluster.metadata.command import (
@@ -115,11 +114,8 @@ def first_command(
     if not metadata.catalog.schema_version:
         password = first_password(config)
         secret = "" if password is None else make_scram_secret(password)
-        catalog = (CatalogCommand(bootstrap_catalog(secret).encode()),)
-        if started is None or features.SHARED_TRANSACTION_IDS.is_known_to(
-            started.topology.nodes[0].wire_version
-        ):
-            catalog = (Setting(0, FIRST_TRANSACTION_ID, str(FIRST_XID)), *catalog)
+        first_id = Setting(0, FIRST_TRANSACTION_ID, str(FIRST_XID))
+        catalog = (first_id, CatalogCommand(bootstrap_catalog(secret).encode()))
     if entrance is None or started is None:
         return Batch(catalog)
     node = started.topology.nodes[0]

@@ -4,10 +4,8 @@ from __future__ import annotations
 
 import os
 import secrets
-from functools import partial
 from typing import TYPE_CHECKING
 
-from cluster import features
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
 from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.raft.message import Configuration
@@ -45,7 +43,6 @@ from nodedb.txn.snapshots.mvcc_gc import (
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from cluster.features import Feature
     from cluster.membership.core import Started
     from cluster.raft.amnesia import Bound
     from nodedb.kv.fault_points import PassPlace
@@ -141,12 +138,6 @@ class NodeData:
         preemption.sample_for(self.transactions.scheduler, ENTRANCES)
         preemption.add_sampler(charge_tick)
         self.transactions.cluster_version = self._cluster_version
-        self.transactions.has_member_without = self._has_member_without
-        self.transactions.may_write_chunks = partial(self._has_feature, features.LONG_VALUES)
-        self.transactions.may_stage = partial(self._has_feature, features.STAGED_COMMITS)
-        self.transactions.ids.are_shared = partial(
-            self._has_feature, features.SHARED_TRANSACTION_IDS
-        )
         self.transactions.scatter_ids()
         self.line_clock = LineClock(clock)
         self.transactions.timestamps.follow(self.line_clock)
@@ -250,15 +241,6 @@ class NodeData:
     def _cluster_version(self) -> int:
         cluster = self.metadata.cluster
         return cluster.cluster_version if cluster.cluster_id else 0
-
-    def _has_member_without(self, feature: Feature) -> bool:
-        return not self._has_feature(feature) and any(
-            not feature.is_known_to(node.wire_version) and node.state != "decommissioned"
-            for node in self.metadata.cluster.nodes.values()
-        )
-
-    def _has_feature(self, feature: Feature) -> bool:
-        return feature.is_usable_in(self.metadata.cluster)
 
     def _line_at(self, clock_ms: int) -> int:
         return self.line_clock.line.at(clock_ms)

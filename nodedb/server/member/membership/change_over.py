@@ -11,7 +11,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import logging
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from cluster import features
 from cluster.metadata.command import ChangeOver, TimestampWindow
@@ -21,7 +21,7 @@ from nodedb.runtime.tasks import loop_result
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable
+    from collections.abc import Callable, Coroutine, Iterable
 
     from cluster.metadata.command import Command
     from cluster.metadata.data import ClusterData
@@ -71,7 +71,7 @@ class ClusterChangeOver:
         metadata: MetadataState,
         core: RaftCore,
         peers: Callable[[], Iterable[Peer]],
-        propose: Callable[[Command], Awaitable[int]],
+        propose: Callable[[Command], Coroutine[Any, Any, int]],
         refuse: Callable[[str], None],
     ) -> None:
         self._metadata = metadata

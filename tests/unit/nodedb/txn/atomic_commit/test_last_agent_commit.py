@@ -12,7 +12,7 @@ from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.atomic_commit.last_agent_commit import LastAgentCommit
-from nodedb.txn.coordination.distributed import DistributedCoordination
+from nodedb.txn.coordination.kinds import distributed_coordination
 from nodedb.txn.groups.coordinator import Coordinator
 from nodedb.txn.participants import Level
 from sql.errors import CannotConnectNow, StatementCompletionUnknown
@@ -110,7 +110,7 @@ def test_the_tables_of_an_unknown_commit_stay_locked_while_it_may_get_a_timestam
     script = Script(Commit=[None])
     manager, table_id = SimulatedNode().transactions, 16384
     router = SimpleNamespace(coordinator=script.coordinator)
-    manager.use(DistributedCoordination(manager, router, None, None))
+    manager.use(distributed_coordination(router, None, None))
     transaction = manager.begin(1, Interrupts())
     transaction.participants = script.participants
     assert manager.locks.try_acquire(transaction, table_id, ROW_EXCLUSIVE)
