@@ -20,7 +20,6 @@ if TYPE_CHECKING:
 
     from nodedb.kv.locks.held import Held
     from nodedb.kv.locks.table import LockRequest
-    from nodedb.kv.log_commands import CompletionRecord
     from nodedb.kv.recent_writes import ReadSet
     from nodedb.txn.buffer.change_record import ChangeRecord
     from nodedb.txn.buffer.preconditions import Preconditions
@@ -50,11 +49,9 @@ class Transaction:
     ``snapshot`` is the oldest timestamp that one of its statements reads at, 0 before the first;
     ``began`` is monotonic seconds. ``is_validated``: what it reads must still hold when it commits
     (SERIALIZABLE, and not READ ONLY); ``reads`` is that, None before its first statement.
-    ``is_gateway``: it is a gateway transaction, which writes at a node that does not coordinate.
     ``has_lost_locks``: it had locks when its epoch ended, and what it has concluded from them may
     be wrong by now (PROTOCOL rule 27).
     ``has_other_effects``: it did what a rollback does not undo, such as drawing from a sequence.
-    ``completion`` is recorded with its commit, if it carries out a forwarded request;
     ``is_unknown``: the outcome of its commit is unknown.
     """
 
@@ -63,7 +60,6 @@ class Transaction:
         "buffer",
         "catalog",
         "commit_timestamp",
-        "completion",
         "counts",
         "deadlock_name",
         "defers",
@@ -79,7 +75,6 @@ class Transaction:
         "is_block",
         "is_ddl_private",
         "is_expendable",
-        "is_gateway",
         "is_snapshot",
         "is_unknown",
         "is_unrecorded",
@@ -112,7 +107,6 @@ class Transaction:
         spill: SpillSpace = IN_MEMORY,
         epoch: int = 0,
     ) -> None:
-        self.completion: CompletionRecord | None = None
         self.is_unknown = self.is_ddl_private = False
         """Its DDL is private if it has changed only the session's temporary relations."""
         self.commit_timestamp = 0
@@ -148,7 +142,6 @@ class Transaction:
         """Tells whether such a constraint is deferred just now."""
         self.is_active = True
         self.is_block = self.is_expendable = False
-        self.is_gateway = False
         self.is_snapshot = False
         self.is_validated = False
         self.has_other_effects = False

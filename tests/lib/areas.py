@@ -84,7 +84,6 @@ WORDS = {
     "nodedb/server/member/repair": ("damage", "test_rot", "old_stores"),
     "nodedb/server/member/transactions": (*_COMMITS, *_LOCKS),
     "nodedb/server/metrics": ("metrics", "monitors", "alert_rules"),
-    "nodedb/server/older_clusters": ("upgrade/", "raised_version"),
     "nodedb/server/subscriptions": ("subscri", "applying", "standby"),
     "nodedb/session": (
         "session",

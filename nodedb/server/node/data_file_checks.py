@@ -16,7 +16,6 @@ import shutil
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
-from cluster import features
 from cluster.membership.message import STATE_CODES
 from nodedb.kv.replication.applier import ROOM_SECONDS
 from nodedb.kv.replication.withdrawal import withdraw_all
@@ -120,15 +119,13 @@ def _read_what_is_loaded(store: StoreDirectory, engine: LmdbEngine) -> None:
 
 
 def _can_rebuild(store: StoreDirectory) -> bool:
-    """Tell whether each group has another voter, and all members know how to repair."""
+    """Tell whether each group has another voter."""
     saved = MembershipFile(store).load()
     if saved.identity is None or saved.topology is None or saved.routing is None:
         return False
     members = [n for n in saved.topology.nodes if n.state != STATE_CODES["decommissioned"]]
-    return (
-        len(members) > 1
-        and all(features.REPAIR.is_known_to(node.wire_version) for node in members)
-        and all(group.members != (saved.identity.node_id,) for group in saved.routing.groups)
+    return len(members) > 1 and all(
+        group.members != (saved.identity.node_id,) for group in saved.routing.groups
     )
 
 
