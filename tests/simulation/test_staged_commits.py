@@ -34,6 +34,8 @@ HALF, STUCK = "half a transaction", "never applied"
 class LongScene(StagedWorld):
     """Three nodes without faults or clients. Group 1 is the long transaction's primary."""
 
+    late_share = 0.0
+
     def __init__(self, groups: tuple[int, ...] = (1, 2)) -> None:
         super().__init__(1, 3)
         self.config, self.network.delay_max = USUAL, 0.002

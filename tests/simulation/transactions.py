@@ -158,7 +158,7 @@ class SimulatedWay:
             answer = await node.ask(0, request)
         except r.Unanswered:
             answer = None
-        if node.random.random() < 0.1:
+        if node.random.random() < node.world.late_share:
             await node.coordinator.pause(node.random.uniform(0, 0.6))
         on_answer(answer)
 
@@ -283,6 +283,8 @@ class TransactionWorld(World):
     name = " WORLD=transactions"
     coordinator_type: type[Coordinator] = MixingCoordinator
     clients_type: type[Clients] = Clients
+    late_share = 0.1
+    """So many answers of the oracle take their time."""
 
     def __init__(self, seed: int, size: int = 0) -> None:
         chance = Random(f"transactions {seed}")
