@@ -7,14 +7,18 @@ it is for, so the table tells what was missed or doubled without asking the sche
 from __future__ import annotations
 
 from collections import Counter
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from cluster.ids import METADATA_GROUP
 from cluster.metadata.command import CatalogCommand, encode_command
 from cluster.raft.config import RaftConfig
+from cluster.transport.methods import SCHEDULER_REST
 from nodedb.kv.fault_points import Place
 from nodedb.runtime.clock import sql_timestamp
 from nodedb.server.cron.scheduler import Scheduler
+from nodedb.server.member.session_wiring import _follow_lead, _share_sequences
+from nodedb.server.member.transactions.global_locks import GlobalLockWiring
 from nodedb.session.manager import SessionManager
 from sql.ddl.databases.bootstrap import bootstrap_catalog
 from sql.system_catalogs import virtual_tables
@@ -39,11 +43,13 @@ END
 
 
 class CronMember(Member):
-    """A member with sessions and a scheduler, joined as ``nodedb.server.node.node`` joins them."""
+    """A member with sessions and a scheduler, joined as ``session_wiring`` joins them."""
 
     def start(self) -> None:
         self.on_place = None
         super().start()
+
+    def join_sessions(self) -> None:
         self.sessions = SessionManager(
             transactions=self.manager,
             metadata=self.metadata,
@@ -57,10 +63,15 @@ class CronMember(Member):
             rpc_address=f"node-{self.node_id}",
             connections_max=20,
         )
-        self.sessions.leadership = self.sessions.forwarded_leadership = self.leadership
-        self.scheduler = Scheduler(self.sessions)
-        self.leadership.on_begin.append(self.scheduler.resume)
-        self.leadership.on_end.append(self.scheduler.stop)
+        sessions, leadership, liveness = self.sessions, self.leadership, self.liveness
+        sessions.liveness = liveness
+        sessions.forward_by(self.serving, self.transport)
+        GlobalLockWiring(self, sessions).attach()
+        _share_sequences(sessions, self, self.groups)
+        self.scheduler = Scheduler(sessions)
+        liveness.on_call(SCHEDULER_REST, self.scheduler.rest)
+        for hooks in (leadership.on_begin, leadership.on_end, liveness.on_begin, liveness.on_end):
+            hooks.append(partial(_follow_lead, self.scheduler, self))
         self.world.schedulers.append(self.scheduler)
 
     def phase(self) -> str:
