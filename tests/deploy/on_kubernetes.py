@@ -271,14 +271,15 @@ class TestEarlierManifest:
             site.await_nodes(3)
             site.start_writers()
             site.follow("upgrade_the_manifest")
-            site.sql(f"ALTER CLUSTER SET version = {WIRE_VERSION}")
-            site.check(may_fail=True)  # The earlier release's drain fails transactions.
+            site.check(may_fail=True)  # All pods were stopped under the writers.
             yield site
 
     def test_upgrade_the_manifest(self, site: KubernetesSite) -> None:
         pods = site.get("pods -l app=nodedb")["items"]
         assert {pod["spec"]["containers"][0]["image"] for pod in pods} == {given("IMAGE")}
         assert site.get("configmap nodedb-identity")["data"]["cluster-id"]
+        version = "SELECT value FROM [SHOW CLUSTER] WHERE property = 'cluster_version'"
+        assert site.sql(version) == [str(WIRE_VERSION)]
 
     def test_replace_the_secret(self, site: KubernetesSite) -> None:
         renew(site, "replace_the_secret")
