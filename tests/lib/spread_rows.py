@@ -123,7 +123,7 @@ class SpreadRows:
             routing=routing,
             running=manager,
             local=local,
-            coordination=SimpleNamespace(participants_of=lambda _: self.participants),
+            participants_of=lambda _: self.participants,
         )
         view = self.transaction, self.timestamp, self.transaction.buffer.command
         store = RoutedStore(RoutedKeys(router, *view))

@@ -84,7 +84,7 @@ class _Outdated(NamedTuple):
 
 def _work_on(catalog: CatalogSnapshot, table: Table) -> _Outdated | None:
     """Return what is to be done now. A "nothing" is kept, for all tables are asked after DDL."""
-    basis = definitions_for(catalog, table)
+    basis = (definitions_for(catalog, table),)  # In a tuple, because it may be None.
     if table.__dict__.get(_CACHE_KEY) == basis:
         return None
     records = InputRecords(catalog, table)
