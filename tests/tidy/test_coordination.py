@@ -1,6 +1,6 @@
 """Few files ask which kind of coordination is in force (``nodedb.txn.coordination``).
 
-Other code calls a method of the ``Coordination``, or of the store that it makes for a statement.
+Other code calls a method of a part of the ``Coordination``, or of the store that it makes for a statement.
 """
 
 import ast
@@ -10,10 +10,9 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-OLDER = ROOT / "nodedb/server/older_clusters"
 FILES_MAX = 15
 ROUTERS = ("router", "routed")
-KINDS = ("Standalone", "SingleGroup", "OneLog", "Central", "Distributed", "Routed")
+KINDS = ("Standalone", "Distributed", "Routed")
 
 
 def _is_flag(statement: ast.stmt) -> bool:
@@ -71,7 +70,8 @@ def _asks(node: ast.AST, names: set[str]) -> bool:
         case ast.Call(func=ast.Name(id="isinstance"), args=[_, classes]):
             return bool(
                 re.search(
-                    f"({'|'.join(KINDS)})(Coordination|Store|Keys|Locker)", ast.unparse(classes)
+                    f"({'|'.join(KINDS)})(Snapshots|Rows|Locks|Commits|Store|Keys|Locker)",
+                    ast.unparse(classes),
                 )
             )
     return False
@@ -102,7 +102,7 @@ def asks_for_the_kind(source: str, names: set[str]) -> bool:
         "x = store.routed is None",
         "x = isinstance(store, RoutedStore)",
         "x = router and router.routing",
-        "x = isinstance(kind, CentralCoordination)",
+        "x = isinstance(kind.rows, DistributedRows)",
     ],
 )
 def test_each_way_to_ask_is_recognized(source: str) -> None:
@@ -117,12 +117,12 @@ def asking_files(root: Path = ROOT) -> list[str]:
     return [
         str(path.relative_to(root))
         for path, text in sources.items()
-        if OLDER not in path.parents and any(word in text for word in (*words, *names))
+        if any(word in text for word in (*words, *names))
         if asks_for_the_kind(text, names)
     ]
 
 
 def test_few_files_ask_for_the_kind() -> None:
     asking = asking_files()
-    assert "nodedb/server/node/coordination.py" in asking, "the choice has to ask"
+    assert "nodedb/session/execution/admission.py" in asking
     assert len(asking) <= FILES_MAX, "\n".join(["These files ask for the kind:", *asking])

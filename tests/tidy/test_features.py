@@ -28,6 +28,12 @@ ABOUT_VERSIONS = {
     "cluster/transport/frame.py": ["1 <= head[0] <= WIRE_VERSION"],
     "cluster/metadata/topology.py": ["command.wire_version < version"],
     "nodedb/derived/checks/replicas.py": ["request.wire_version != WIRE_VERSION"],
+    "cluster/transport/handshake.py": ["theirs[1] < WIRE_VERSION_MIN"],
+    "nodedb/server/member/membership/change_over.py": [
+        "peer.wire_version < WIRE_VERSION",
+        "peer.wire_version >= cluster.cluster_version",
+    ],
+    "nodedb/server/member/member.py": ["cluster.cluster_version != self._admitted_at"],
     # The operator raises the cluster version, and is told of it.
     "cluster/metadata/state.py": [
         "command.from_version != data.cluster_version",
@@ -91,7 +97,7 @@ def comparisons(scope: ast.AST, aliases: set[str]) -> Iterator[str]:
         "x = cluster.cluster_version in range(9, 16)",
         "x = min(node.wire_version for node in nodes) >= 12",
         "def f():\n found = manager.cluster_version()\n return found >= 22",
-        "x = mine >= features.HOMES.version",
+        "x = mine >= features.PAST_READERS.version",
         "x = has_feature(node, features.Feature(22))",
         "x = has_feature(node, features.everything_up_to(22))",
     ],
@@ -124,10 +130,16 @@ def test_every_feature_has_a_sentence() -> None:
     assert re.findall(r'^(\w+): Final = .*\n"""[A-Z].*\."""$', text_of(LIST), re.M) == [*FEATURES]
 
 
-def test_the_list_has_every_version_in_order() -> None:
+def test_the_list_is_in_order_and_has_every_version_since_the_last_release() -> None:
     versions = [each.version for each in FEATURES.values()]
     assert versions == sorted(versions)
-    assert set(versions) == set(range(2, WIRE_VERSION + 1))
+    assert set(versions) >= set(range(features.LAST_RELEASE.version, WIRE_VERSION + 1))
+
+
+def test_the_last_release_is_the_newest_with_a_commit() -> None:
+    page = text_of("docs/reference/releases.md")
+    release, version = re.findall(r"^\| ([\d.]+) \| [0-9a-f]{7,} \| (\d+) \|", page, re.M)[0]
+    assert (features.LAST_RELEASE.release, features.LAST_RELEASE.version) == (release, int(version))
 
 
 def test_every_feature_names_the_first_release_that_has_it() -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.kv.requests import request as r
+from nodedb.kv.requests.request_locks import Granted, TakeLocks
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Runner
 from nodedb.txn.commit.decisions import Decisions
@@ -35,8 +36,10 @@ class Groups:
 
     async def _ask(self, group_id: int, request: r.Request, _payer: object = None) -> r.Answer:
         match request:
-            case r.Lock():
-                return r.Locked(group_id, [(1, None) for _ in request.keys])
+            case TakeLocks():
+                return Granted(group_id, [(1, None) for _ in request.keys])
+            case r.Stage():
+                return r.Locked(group_id, [])
             case r.Prepare():
                 return r.Prepared(self.future if group_id == 2 else 90)
             case r.Decide() | r.Finish():
@@ -47,6 +50,7 @@ class Groups:
     def commit(self) -> list[int | BaseException]:
         """Write to both groups; the list has the outcome once it is there."""
         transaction = KeyValueTransaction(self.coordinator, 100, Level.READ_COMMITTED)
+        transaction.is_long = True  # Only then does the coordinator take the commit timestamp.
         outcome: list[int | BaseException] = []
 
         async def run() -> None:
