@@ -164,8 +164,6 @@ class ForwardedSession:
             return
         if header.state is not None:
             self._sync.take(header.state, {})
-        if header.highest_number:
-            self._node.transactions.follow_number(header.highest_number)
         self._was_idle = block.state == "idle" and header.block is None
         if header.block is not None:
             block.adopt(header.block.started_at, has_snapshot=header.block.has_snapshot)
@@ -199,9 +197,6 @@ class ForwardedSession:
         refusal = f.RefusalHeader(reason, is_open, is_unknown, is_unavailable)
         for frame in f.frames(f.REFUSED, refusal, b""):
             self._send(frame)
-
-    def tell_number(self, number: int) -> None:
-        """Do nothing: the one coordinator of an older cluster knows all numbers itself."""
 
     async def announce_effect(self) -> None:
         """Have the gateway promise not to run the batch again."""

@@ -29,7 +29,6 @@ from nodedb.session.context.notifications import CommitAnnouncement
 from nodedb.session.execution.tenants import take_hint
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import PAUSE_SECONDS_MIN
-from nodedb.txn.ids.numbering import IN_PROGRESS
 from nodedb.txn.liveness.calls import started
 from sql.errors import SqlError, StatementCompletionUnknown
 
@@ -136,8 +135,6 @@ class HomeSession(ForwardedSession):
         """The gateway could run the present batch instead, because nothing was open before it."""
         self._committing: Waiter[int] | None = None
         self._log = log
-        self._open_number = 0
-        """The transaction number whose outcome the gateway has not been told yet."""
         self._told_version: int | None = None
         """The version of the variables that the gateway has, while the block has only read."""
         super().__init__(node, settings, prime)
@@ -150,25 +147,6 @@ class HomeSession(ForwardedSession):
             await super().run(stream)
         finally:
             self._log_here()
-
-    # What the gateway is told beside the answers
-
-    def tell_number(self, number: int) -> None:
-        """Tell the gateway which number the transaction has got, unless it is too old to listen."""
-        if self.context.gateway is None:
-            return
-        if self._open_number:
-            self._tell_outcome()
-        self._open_number = number
-        self._send(*f.frames(f.NUMBER, f.NumberNews(number, IN_PROGRESS), b""))
-
-    def _tell_outcome(self) -> None:
-        """Tell how the numbered transaction has ended, unless it goes on."""
-        number, transaction = self._open_number, self.context.block.transaction
-        if transaction is None or transaction.number != number or not transaction.is_active:
-            self._open_number = 0
-            status = self._node.transactions.numbers.outcome(number)
-            self._send(*f.frames(f.NUMBER, f.NumberNews(number, status), b""))
 
     def _log_here(self) -> None:
         self._log.forget(self.context.process_id, self._send)
@@ -368,8 +346,6 @@ class HomeSession(ForwardedSession):
     def _tied_state(self) -> tuple[str, f.AcquiredState | None]:
         session = self.context
         session.block.record_request = self._home_request = None
-        if self._open_number:
-            self._tell_outcome()
         if session.channels:
             session.node.notifications.detach(session)  # The gateway listens from now on.
         pinned, acquired = state.tied_state(session)

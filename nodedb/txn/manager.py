@@ -43,7 +43,7 @@ from nodedb.txn.commit.recording import attach_record
 from nodedb.txn.commit.staging import unstage_left_over
 from nodedb.txn.coordination.kinds import standalone_coordination
 from nodedb.txn.encoding.violations import reads_have_changed
-from nodedb.txn.ids.numbering import ID_STEP, TransactionNumbers
+from nodedb.txn.ids.numbering import ID_STEP
 from nodedb.txn.ids.transaction_ids import TransactionIds
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.locking.table_locks import TableLocks
@@ -135,7 +135,6 @@ class TransactionManager:
         "memory",
         "moves",
         "needed_snapshots",
-        "numbers",
         "outcome_of",
         "point_store",
         "read_row",
@@ -226,7 +225,6 @@ class TransactionManager:
         self.outcome_of = outcome_of or _always_applied
         """Why the metadata group refused the entry at an index, "" if it did not."""
         self.use(standalone_coordination(self))  # A member has no epoch until this is replaced.
-        self.numbers = TransactionNumbers(clock)
         self.ids = TransactionIds(self)
         unstage_left_over(self)
         if outcome_of is None:
@@ -466,13 +464,6 @@ class TransactionManager:
         snapshots = [s for t in self._active.values() for s in self.needed_snapshots(t, earliest)]
         snapshots += self.exported.timestamps(earliest)
         return min(snapshots, default=TIMESTAMP_MAX)
-
-    # Transaction numbers below cluster version 14
-
-    def follow_number(self, number: int) -> None:
-        """Give the transactions that begin from now on numbers above another process's."""
-        if number > self.numbers.highest and self.epoch:
-            self._next_id = self.numbers.follow(number, self.epoch, self._next_id, self._id_step)
 
     # Statements
 

@@ -383,7 +383,7 @@ class HomeForwarder:
             if type(outcome) is f.BatchEnd:
                 await self._end(link, outcome)
                 return True
-            answer = await self._news.follow_settling(batch, self._settle(link, batch, outcome))
+            answer = await self._settle(link, batch, outcome)
             elapsed_ms, batch.has_effects = self._ms_since(batch.started_at), link.has_effects
             if not batch.is_first:
                 await self._answer_in_block(batch, answer, link)
@@ -542,10 +542,7 @@ class HomeForwarder:
         link.may_refuse_answer = batch.site is not ExecutionSite.EFFECTS
         trace = "" if session.trace is None else session.trace.context
         elapsed_ms = self._ms_since(batch.started_at)
-        highest = self._transactions.numbers.highest
-        begin = f.BatchBegin(
-            link.batch_number, changes, batch.block, elapsed_ms, None, trace, name, highest
-        )
+        begin = f.BatchBegin(link.batch_number, changes, batch.block, elapsed_ms, None, trace, name)
         if batch.hint:
             begin = replace(begin, hint=batch.hint, round_trips=session.interrupts.round_trips)
             session.interrupts.round_trips = 0
@@ -615,7 +612,7 @@ class HomeForwarder:
             self._link = None
             self._surveys.clear()
             self._session.advisory_locks.are_held_elsewhere = False
-            self._news.lose_upstream(is_amid_batch=self._batch is not None)
+            self._news.lose_upstream()
 
     def on_unused(self, link: ForwardingLink) -> None:
         """Close a link that has had no new batch for long, unless the session depends on it."""

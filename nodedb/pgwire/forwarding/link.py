@@ -224,7 +224,7 @@ class ForwardingLink:
         elif frame.kind == f.DISMISS:
             self.broken_by = "the upstream drains"
             self._channel.abort(self.broken_by)
-        elif frame.kind in f.NEWS:
+        elif frame.kind == f.LOG:
             self.on_news(frame.header, frame.data)
             return
         elif frame.kind == f.PART:

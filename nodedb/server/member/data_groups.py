@@ -70,7 +70,7 @@ class DataGroups:
         self.leaseholders = local.leaders
         own = member, transactions, metadata
         self.decided = DecidedChanges(*own)
-        self.calls = GroupCalls(*own, local, self.decided)
+        self.calls = GroupCalls(member, transactions, local, self.decided)
         self.timestamps = GroupTimestamps(*own, self.calls.requests, stored)
         self.router = Router(
             transactions,

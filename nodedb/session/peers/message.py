@@ -26,12 +26,11 @@ From the forwarded session::
     REFUSED   nothing of the batch has happened now; the stream is of no more use
     NOTIFY    notifications for an idle client, the next ones after TAKEN
     PONG      the answer to PING
-    NUMBER    a transaction has got a number, or has ended with it
     LOG       an event for the gateway's log, or a part of one
     EFFECT    the batch is about to have an effect outside its transaction, and awaits EFFECT
     DISMISS   the upstream drains, and has nothing of the session; the gateway closes the stream
 
-NUMBER and LOG go only to a gateway that has sent ``GatewayFacts``; earlier ones do not know them.
+LOG goes only to a gateway that has sent ``GatewayFacts``; earlier ones do not know it.
 EFFECT goes only to one whose ``Prime`` asks for it. A frame whose header makes it too long for a
 chunk is cut into pieces (``nodedb.pgwire.forwarding.channel``). A gateway that does not know
 DISMISS closes the stream too, as after any unknown frame.
@@ -61,11 +60,9 @@ TURN: Final = ord("F")
 TAKEN: Final = ord("K")
 HOLD: Final = ord("H")
 GO: Final = ord("O")
-NUMBER: Final = ord("I")
 LOG: Final = ord("L")
 EFFECT: Final = ord("Y")
 DISMISS: Final = ord("Z")
-NEWS: Final = (NUMBER, LOG)
 KINDS: Final = frozenset(
     (
         BATCH,
@@ -83,7 +80,6 @@ KINDS: Final = frozenset(
         NOTIFY,
         TAKEN,
         PONG,
-        NUMBER,
         LOG,
         EFFECT,
         DISMISS,
@@ -294,7 +290,7 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     at_home: tuple[int, int, int] | None = None
     """Vshard, slot and number of a request to an upstream (``nodedb.txn.home_requests``)."""
     highest_number: int = 0
-    """The highest transaction number that the gateway knows of; new ones have to be above it."""
+    """Always 0. It only keeps the later fields in their places."""
     is_login: bool = False
     """The batch is an empty query, in whose place the login triggers fire."""
     hint: bytes = b""
@@ -355,13 +351,6 @@ class RefusalHeader(msgspec.Struct, frozen=True, gc=False, array_like=True):
     is_unavailable: bool = False
 
 
-class NumberNews(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """Header of NUMBER: what ``pg_xact_status`` says of a number from now on."""
-
-    number: int
-    status: str | None
-
-
 class LogPart(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Header of LOG, whose data are the event's text in UTF-8."""
 
@@ -370,14 +359,13 @@ class LogPart(msgspec.Struct, frozen=True, gc=False, array_like=True):
     is_last: bool
 
 
-Header = BatchBegin | BatchEnd | Cancel | Notifications | RefusalHeader | NumberNews | LogPart
+Header = BatchBegin | BatchEnd | Cancel | Notifications | RefusalHeader | LogPart
 _HEADERS: Final[dict[int, msgspec.msgpack.Decoder[Header]]] = {
     BATCH: msgspec.msgpack.Decoder(BatchBegin),
     CANCEL: msgspec.msgpack.Decoder(Cancel),
     END: msgspec.msgpack.Decoder(BatchEnd),
     REFUSED: msgspec.msgpack.Decoder(RefusalHeader),
     NOTIFY: msgspec.msgpack.Decoder(Notifications),
-    NUMBER: msgspec.msgpack.Decoder(NumberNews),
     LOG: msgspec.msgpack.Decoder(LogPart),
 }
 _prime = msgspec.msgpack.Decoder(Prime)

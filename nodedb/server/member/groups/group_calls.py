@@ -18,7 +18,6 @@ from nodedb.txn.statistics.distances import LeaderDistances
 if TYPE_CHECKING:
     from collections.abc import Awaitable
 
-    from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.waiter import Interrupts
     from nodedb.server.member.groups.decided_changes import DecidedChanges
     from nodedb.server.member.member import ClusterMember
@@ -37,7 +36,6 @@ class GroupCalls:
         self,
         member: ClusterMember,
         transactions: TransactionManager,
-        _metadata: MetadataState,
         local: LocalGroups,
         decided: DecidedChanges,
     ) -> None:

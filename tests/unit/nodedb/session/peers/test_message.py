@@ -62,7 +62,6 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     ),
     (f.REFUSED, f.RefusalHeader("no"), b"", "520000000794a26e6fc2c2c2"),
     (f.NOTIFY, f.Notifications(((7, "c", "p"),)), b"", "4e00000008919193" + "07a163a170"),
-    (f.NUMBER, f.NumberNews(7, None), b"", "49000000039207c0"),
     (f.LOG, f.LogPart("l", 20, is_last=True), b"x", "4c0000000593a16c14c378"),
 ]
 
