@@ -28,7 +28,6 @@ from typing import TYPE_CHECKING, Annotated, Final, NamedTuple
 import msgspec
 
 from cluster.transport.api import Peer
-from cluster.transport.config import WIRE_VERSION_MIN
 from cluster.transport.frame import HELLO, PROOF, REFUSED
 
 if TYPE_CHECKING:
@@ -38,6 +37,8 @@ if TYPE_CHECKING:
 
 NONCE_BYTES: Final = 32
 REASON_CHARACTERS_MAX: Final = 500
+NO_COMMON_VERSION: Final = "no common wire version"
+"""Every release begins that refusal with these words."""
 _PURPOSE: Final = b"nodedb transport handshake 1"
 _Word = Annotated[int, msgspec.Meta(ge=0)]
 
@@ -225,12 +226,8 @@ def read_reason(payload: bytes) -> str:
 
 
 def _version_sentence(ours: tuple[int, int], theirs: tuple[int, int]) -> str:
-    if theirs[1] < WIRE_VERSION_MIN:
-        advice = "stop all nodes of its cluster, and then start them with this release"
-    else:
-        advice = "upgrade it"
     older = "the peer" if theirs[1] < ours[0] else "this node"
     return (
-        f"no common wire version: this node speaks {ours[0]} to {ours[1]}, the peer {theirs[0]} "
-        f"to {theirs[1]}; {older} is too old, {advice}"
+        f"{NO_COMMON_VERSION}: this node speaks {ours[0]} to {ours[1]}, the peer {theirs[0]} "
+        f"to {theirs[1]}; {older} is too old, upgrade it"
     )

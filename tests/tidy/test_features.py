@@ -28,7 +28,6 @@ ABOUT_VERSIONS = {
     "cluster/transport/frame.py": ["1 <= head[0] <= WIRE_VERSION"],
     "cluster/metadata/topology.py": ["command.wire_version < version"],
     "nodedb/derived/checks/replicas.py": ["request.wire_version != WIRE_VERSION"],
-    "cluster/transport/handshake.py": ["theirs[1] < WIRE_VERSION_MIN"],
     "nodedb/server/member/membership/change_over.py": [
         "peer.wire_version < WIRE_VERSION",
         "peer.wire_version >= cluster.cluster_version",

@@ -32,7 +32,11 @@ if TYPE_CHECKING:
 _LOGGER: Final = logging.getLogger("nodedb.member")
 STEP_SECONDS: Final = 0.1
 _NO_CHANGE: Final = TimestampWindow(0)
-_THE_STEP: Final = "stop all nodes, and then start them with this release"
+THE_STEP: Final = (
+    f"a cluster upgrades while it serves only from release {features.LAST_RELEASE.release} at "
+    f"cluster version {features.LAST_RELEASE.version}: stop all nodes, and then start them with "
+    "this release"
+)
 
 
 def is_too_old(cluster: ClusterData) -> bool:
@@ -45,11 +49,7 @@ def refusal_beside(peers: Iterable[Peer]) -> str:
     older = sorted({peer.address for peer in peers if peer.wire_version < WIRE_VERSION})
     if not older:
         return ""
-    return (
-        f"an earlier release runs at {', '.join(older)}, and a cluster upgrades while it serves "
-        f"only from release {features.LAST_RELEASE.release} at cluster version "
-        f"{features.LAST_RELEASE.version}: {_THE_STEP}"
-    )
+    return f"an earlier release runs at {', '.join(older)}, and {THE_STEP}"
 
 
 def objection_to(peer: Peer, cluster: ClusterData) -> str:
@@ -88,7 +88,7 @@ class ClusterChangeOver:
             return ""
         return (
             f"the cluster has version {cluster.cluster_version}, and changes over once a majority "
-            f"runs this release: {_THE_STEP}"
+            "runs this release"
         )
 
     async def wait(self) -> None:

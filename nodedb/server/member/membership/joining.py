@@ -20,9 +20,11 @@ from cluster.transport.config import (
     TransportSettings,
 )
 from cluster.transport.driver import TcpTransport
+from cluster.transport.handshake import NO_COMMON_VERSION
 from nodedb.runtime.certificates import read_secret
 from nodedb.runtime.config.cluster_checks import pinned_cluster_id
 from nodedb.runtime.config.node_config import Address
+from nodedb.server.member.membership.change_over import THE_STEP
 from nodedb.server.member.membership.first_groups import first_groups
 from nodedb.storage.membership_file import MembershipFile
 
@@ -140,6 +142,8 @@ class Entrance:
         )
 
     def _on_wait(self, reason: str) -> None:
+        if NO_COMMON_VERSION in reason:
+            reason = f"{reason}; {THE_STEP}"
         if reason != self.waits_for:
             self.waits_for = reason
             _LOGGER.info("not a member yet: %s", reason)
