@@ -49,7 +49,7 @@ from tests.lib.memory_engine import MemoryEngine
 GROUPS = METADATA_GROUP, FIRST_DATA_GROUP
 RAFT = RaftConfig(election_timeout_ms_max=800, heartbeat_ms=300, tick_ms=100)
 """Few ticks and heartbeats, so that virtual time is cheap. One candidate splits no votes."""
-_SEGMENT_BYTES = 1 << 18
+_SEGMENT_BYTES = 1 << 16
 
 
 def _address(node_id: int) -> str:

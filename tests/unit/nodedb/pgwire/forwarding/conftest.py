@@ -10,6 +10,13 @@ sys.path.insert(0, str(Path(__file__).parent))
 from forwarding_world import Client, World
 
 
+@pytest.fixture(autouse=True)
+def _close_worlds():
+    yield
+    while World.unclosed:
+        World.unclosed.pop().close()
+
+
 @pytest.fixture
 def world() -> World:
     """Three nodes of which the first leads; table t with the rows (1, x) and (2, y)."""

@@ -12,7 +12,8 @@ from __future__ import annotations
 import struct
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, ClassVar
+from weakref import WeakSet
 
 import msgspec
 
@@ -110,7 +111,10 @@ class Server(MemoryMember):
 class World:
     """Three nodes, of which the first leads."""
 
+    unclosed: ClassVar[WeakSet[World]] = WeakSet()
+
     def __init__(self) -> None:
+        World.unclosed.add(self)
         self.network = Network()
         self.servers = [Server(self.network, node_id) for node_id in NODE_IDS]
         self.network.seconds = (
@@ -131,6 +135,11 @@ class World:
     @property
     def gateway(self) -> Server:
         return self.servers[1]
+
+    def close(self) -> None:
+        """End the forwarded sessions, which the process's loggers would otherwise keep for ever."""
+        for server in self.servers:
+            server.home_sessions.close()
 
     def client(self, number: int = 2, **parameters: str) -> Client:
         """Connect to a node, the gateway unless told otherwise."""

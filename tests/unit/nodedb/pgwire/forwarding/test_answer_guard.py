@@ -50,7 +50,7 @@ def holder(world: World, node: int, text: str) -> Client:
     return client
 
 
-@pytest.mark.quick_sample(12)
+@pytest.mark.quick_sample(7)
 @at_both
 @pytest.mark.parametrize("ping", PINGS)
 @pytest.mark.parametrize("text", HOLDINGS)
@@ -95,6 +95,7 @@ def wait_in_vain(world: World, client: Client) -> None:
     world.advance(2)
 
 
+@pytest.mark.quick_sample(7)
 @at_both
 @pytest.mark.parametrize("lose", [end_epoch, wait_in_vain])
 @pytest.mark.parametrize("is_idle", [True, False])

@@ -47,6 +47,7 @@ def is_comparable(pieces: list[bytes]) -> bool:
     )
 
 
+@pytest.mark.quick_sample(5)
 @pytest.mark.sample(11)
 @pytest.mark.parametrize("number", range(30))
 @pytest.mark.parametrize("is_one_piece", [False, True])

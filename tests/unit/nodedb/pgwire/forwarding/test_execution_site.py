@@ -1,7 +1,7 @@
-"""Where statements may run: what is not known to be harmless goes to the leader."""
+"""Where statements may run: what is not known to be harmless needs the lease."""
 
 import pytest
-from forwarding_world import World
+from forwarding_world import Client, World
 
 from nodedb.session.plans.execution_site import (
     _HARMLESS,
@@ -14,7 +14,18 @@ from sql.functions.builtin import REGISTRY
 HERE, ROWS, LEADER, EFFECTS = ExecutionSite
 
 
-@pytest.mark.quick_sample(13)
+@pytest.fixture(scope="module")
+def client() -> Client:
+    """One client for all cases, since placing a statement changes nothing."""
+    client = World().client(1)
+    client.run("CREATE TABLE t (a int PRIMARY KEY, b text)")
+    client.run("CREATE SEQUENCE s; CREATE VIEW v AS SELECT a FROM t")
+    client.run("CREATE VIEW w AS SELECT nextval('s') AS n")
+    client.run("PREPARE one AS SELECT 1; PREPARE rows AS SELECT a FROM t")
+    client.run("PREPARE args (int) AS SELECT a FROM t WHERE a = $1")
+    return client
+
+
 @pytest.mark.parametrize(
     ("text", "site"),
     [
@@ -71,12 +82,7 @@ HERE, ROWS, LEADER, EFFECTS = ExecutionSite
         ("DO 'x'", EFFECTS),
     ],
 )
-def test_placement(world: World, text: str, site: ExecutionSite) -> None:
-    client = world.client(1)
-    client.run("CREATE SEQUENCE s; CREATE VIEW v AS SELECT a FROM t")
-    client.run("CREATE VIEW w AS SELECT nextval('s') AS n")
-    client.run("PREPARE one AS SELECT 1; PREPARE rows AS SELECT a FROM t")
-    client.run("PREPARE args (int) AS SELECT a FROM t WHERE a = $1")
+def test_placement(client: Client, text: str, site: ExecutionSite) -> None:
     sited = client.session.place_text(text)
     assert [each.site for each in sited] == [site]
 

@@ -28,7 +28,7 @@ def either(request: pytest.FixtureRequest, client: Client) -> Client:
     return client.pin() if request.param == "pinned" else client
 
 
-@pytest.mark.quick_sample(8)
+@pytest.mark.quick_sample(4)
 @pytest.mark.parametrize(
     "text",
     [
@@ -101,7 +101,7 @@ AT_THE_GATEWAY = [
 ]
 
 
-@pytest.mark.quick_sample(9)
+@pytest.mark.quick_sample(6)
 @pytest.mark.parametrize("text", FORWARDED + AT_THE_GATEWAY)
 def test_waits_for_the_lease_and_then_runs_in_its_place(
     world: World, client: Client, text: str
@@ -117,7 +117,7 @@ def test_waits_for_the_lease_and_then_runs_in_its_place(
     assert forwarded(client) == (text in FORWARDED)
 
 
-@pytest.mark.quick_sample(7)
+@pytest.mark.quick_sample(4)
 @pytest.mark.parametrize("text", AT_THE_GATEWAY)
 def test_an_upstream_runs_any_statement(world: World, pinned: Client, text: str) -> None:
     world.client(1).run("CREATE SEQUENCE s")
@@ -351,6 +351,7 @@ def test_a_large_result_waits_for_its_client(world: World, client: Client) -> No
     assert answers[-2:] == ["C SELECT 5000", "Z I"]
 
 
+@pytest.mark.thorough
 def test_much_copy_data_waits_for_its_lock(world: World, either: Client) -> None:
     holder = world.client(1)
     holder.run("BEGIN")

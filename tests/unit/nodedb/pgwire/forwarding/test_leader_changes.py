@@ -335,6 +335,7 @@ def test_a_slow_leader_is_not_a_silent_one(world: World, client: Client) -> None
     assert client.take() == ["T", "D ,1", "C SELECT 1", "Z I"]
 
 
+@pytest.mark.quick_sample(3)
 @pytest.mark.parametrize(
     ("text", "probe", "row"),
     [
@@ -538,6 +539,7 @@ def test_stale_reads_need_no_leader(world: World, client: Client) -> None:
         assert client.send(batch)[2] == "D y"
 
 
+@pytest.mark.quick_sample(3)
 @pytest.mark.parametrize(
     ("level", "text"),
     [
@@ -582,7 +584,7 @@ def test_a_replica_that_may_not_serve_serves_nothing(world: World, client: Clien
     start(client, "SELECT count(*) FROM t")
 
 
-@pytest.mark.quick_sample(4)
+@pytest.mark.quick_sample(2)
 @pytest.mark.parametrize("value", ["inf", "bounded_staleness:0", "bounded_staleness:5sss", ""])
 @pytest.mark.parametrize("name", ["nodedb.read_consistency", "default_read_consistency"])
 def test_values_of_the_read_consistency(client: Client, name: str, value: str) -> None:
@@ -705,6 +707,7 @@ READS_OF_A_VIEW = {
 }
 
 
+@pytest.mark.quick_sample(3)
 @pytest.mark.parametrize("way", READS_OF_A_VIEW)
 def test_a_view_without_tables_is_not_read_from_a_catalog_that_may_be_old(world, client, way):
     before, read = READS_OF_A_VIEW[way]

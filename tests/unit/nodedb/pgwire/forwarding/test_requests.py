@@ -51,6 +51,7 @@ def test_rows_are_recorded_too(world: World, client: Client, next_leader: int) -
     assert client.rows("SELECT count(*) FROM s") == ["4"]
 
 
+@pytest.mark.quick_sample(3)
 @pytest.mark.parametrize("next_leader", [2, 3])
 @pytest.mark.parametrize("warm_up", [0, 1, 5])
 def test_prepared_statements(world: World, client: Client, next_leader: int, warm_up: int) -> None:
@@ -100,6 +101,7 @@ def test_several_statements_of_a_query(world: World, client: Client) -> None:
     assert client.rows("SELECT b FROM t WHERE a = 3") == ["q"]
 
 
+@pytest.mark.thorough
 def test_many_rows(world: World, client: Client) -> None:
     client.connection.receive(
         query("INSERT INTO t SELECT n, 'many' FROM generate_series(3, 20000) n")
@@ -110,6 +112,7 @@ def test_many_rows(world: World, client: Client) -> None:
     assert client.rows("SELECT count(*) FROM t WHERE b = 'many!'") == ["19998"]
 
 
+@pytest.mark.quick_sample(2)
 @pytest.mark.parametrize(
     ("text", "probe", "row"),
     [

@@ -52,6 +52,7 @@ def test_cancel_requests_do_not_pile_up(world: World, client: Client) -> None:
     assert client.take()[0].startswith("E ERROR 57014")
 
 
+@pytest.mark.quick_sample(3)
 @pytest.mark.parametrize("function", FUNCTIONS)
 @pytest.mark.parametrize("text", ["SELECT pg_sleep(60)", "SELECT pg_sleep(60), * FROM t"])
 @pytest.mark.parametrize("at", [1, 3])
