@@ -41,8 +41,7 @@ NOTIFY_BACKLOG: Final = 40
 NOTIFY_ANSWERED: Final = 172
 QUESTION: Final = 111
 
-# Streams.
-EXECUTE: Final = 1
+# Streams. The number 1 is retired.
 SNAPSHOT: Final = 2
 RELAY: Final = 38
 EXECUTE_AT_HOME: Final = 110
@@ -79,7 +78,6 @@ METHOD_NAMES: Final = {
     QUESTION: "question",
 }
 STREAM_NAMES: Final = {
-    EXECUTE: "execute",
     SNAPSHOT: "snapshot",
     RELAY: "relay",
     EXECUTE_AT_HOME: "execute at home",

@@ -229,8 +229,7 @@ class Connection:
         if session.forwarding is None:
             return None
         cast("Session", session).context.on_hold = self.arm_guard
-        gate_type: Callable[..., Gate] = session.forwarding.older_gate or ClientGate
-        return gate_type(self, cast("Session", session), session.forwarding)
+        return ClientGate(self, cast("Session", session), session.forwarding)
 
     def _make_guard(self, session: "SessionContext") -> AnswerGuard:
         """Return a guard that steps between this connection and its socket while it is armed."""
@@ -286,9 +285,8 @@ class Connection:
             session.follow_encoding(self._use_encoding)
             self._runner.serve(session, wire)
             self._gate = self.answers.gate = self._make_gate(session)
-            if self._gate is None or not await self._gate.forward_login():
-                await session.log_in()
-                self.cycle.ready(session)
+            await session.log_in()
+            self.cycle.ready(session)
             wire.job = session.time_slice.job
             self._account = wire.job.account
             self._queueing = RequestQueueing(wire, session, self.receive, self.answers.fail)

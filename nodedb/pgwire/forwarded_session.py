@@ -8,8 +8,12 @@ because formats, errors, notices and limits come from the same code.
 Whatever the session has open here (a transaction block, locks, cursors) ends with the stream. The
 gateway has a copy of all the state that can move (``nodedb.session.state``).
 
-This module has the frames. ``home_sessions`` decides which batches are refused, and how a commit
-records its answer. A refusal ends the session, because the gateway does not use its stream again.
+This process coordinates the session's transactions like those of its own clients. It need not lead
+anything. It records a request in its slot (``nodedb.txn.home_requests``), and never answers one
+from a record: the gateway does that. What the session acquires here, such as advisory locks, goes
+back to the gateway when no block is open (PROTOCOL rule 95). Its events go to the gateway's log.
+
+A refusal of a batch ends the session, because the gateway does not use its stream again.
 
 Before a batch has an effect outside its transaction, it waits until its gateway knows that. The
 gateway then never runs it again, even if this node dies in the next moment (PROTOCOL rule 92).
@@ -17,18 +21,27 @@ gateway then never runs it again, even if this node dies in the next moment (PRO
 
 from __future__ import annotations
 
-from abc import abstractmethod
 from typing import TYPE_CHECKING, Any, Final
+
+from msgspec.structs import replace
 
 from nodedb.pgwire.answer_guard import AnswerGuard
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.cycle import QueryCycle
 from nodedb.pgwire.fast_answers import FastAnswers
+from nodedb.pgwire.forwarding import carried_locks, reading_blocks
 from nodedb.pgwire.forwarding.channel import Channel
-from nodedb.pgwire.messages.errors import FatalError
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
+from nodedb.runtime.errors import LeaderChanged, StoreCorrupted, SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
+from nodedb.session import state
+from nodedb.session.context.attachments import Callbacks
+from nodedb.session.context.notifications import CommitAnnouncement
+from nodedb.session.execution.tenants import take_hint
 from nodedb.session.peers import message as f
-from nodedb.session.state import StateSync
+from nodedb.session.peers.retry import PAUSE_SECONDS_MIN
+from nodedb.txn.liveness.calls import started
+from sql.errors import SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -36,26 +49,53 @@ if TYPE_CHECKING:
     from cluster.transport.api import Stream
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.gate import Gate
+    from nodedb.pgwire.gateway_log import GatewayLog
     from nodedb.pgwire.messages.templates import Template
     from nodedb.pgwire.wire import ClientWire
     from nodedb.session.context.api import FastPath, FrontEndSession
     from nodedb.session.context.context import SessionContext
+    from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.manager import SessionManager
-    from sql.errors import SqlError
+    from nodedb.txn.home_requests import HomeRequest
+    from nodedb.txn.transaction import Transaction
 
 _READY_BYTES: Final = 6
 RECORDED_BYTES_MAX: Final = 64 * 1024
 """If an answer is longer, only the fact of the commit is recorded."""
+LEASE_WAIT_SECONDS: Final = 0.5
+"""An idle upstream renews its epoch lease first. If that takes longer, it refuses the batch."""
 
 
 class ForwardedSession:
     """One forwarded session. It is its connection's I/O and gate, and its session's front end."""
 
-    def __init__(self, node: SessionManager, settings: PgWireSettings, prime: f.Prime) -> None:
+    def __init__(
+        self,
+        node: SessionManager,
+        settings: PgWireSettings,
+        prime: f.Prime,
+        homes: HomeLeaders,
+        gateway_id: int,
+        log: GatewayLog,
+    ) -> None:
+        self.gateway_id = gateway_id
+        self.gateway_epoch = prime.epoch
+        self.has_heard = True
+        """A batch has come since the watch over gateways cleared this."""
+        self.is_dismissed = False
+        self._homes = homes
+        self._home_request: HomeRequest | None = None
+        self._is_pinned = False
+        self._may_refuse = False
+        """The gateway could run the present batch instead, because nothing was open before it."""
+        self._committing: Waiter[int] | None = None
+        self._log = log
+        self._told_version: int | None = None
+        """The version of the variables that the gateway has, while the block has only read."""
         self.session = node.open_forwarded(prime, self)
         self.context = session = self.session.context
         self._node = node
-        self._sync = StateSync(session)
+        self._sync = state.StateSync(session)
         try:
             self._sync.take(prime.state, {})
         except Exception:
@@ -75,39 +115,49 @@ class ForwardedSession:
         self.is_drafting = False
         """True while the fast path writes an answer, which is kept as the draft and not sent."""
         self._draft: bytes | None = None
-        self._hears_effects = prime.hears_effects
         self._has_outside_effect = False
         self._effect_heard: Waiter[None] | None = None
         self._unheard_count = 0
         """The EFFECT frames that have no answer yet, also those of cancelled batches."""
         self._is_refusing = False
         self._armed_guard: AnswerGuard | None = None
-        self.connection = self._connect(settings)
+        self.connection = ForwardedConnection(self, settings)
         self._wire = self.connection.wire
-
-    def _connect(self, settings: PgWireSettings) -> ForwardedConnection:
-        return ForwardedConnection(self, settings)
 
     async def run(self, stream: Stream) -> None:
         """Serve the stream to its end."""
-        self._channel = Channel(self, _opened(stream))
-        self.connection.start()
-        self.context.on_hold = self.connection.arm_guard
-        self._node.notifications.attach(self.context)
-        self._channel.start()
-        await self._done
-        await self._channel.sent
+        self._log.follow(self.context.process_id, self._send)
+        try:
+            self._channel = Channel(self, _opened(stream))
+            self.connection.start()
+            self.context.on_hold = self.connection.arm_guard
+            self._node.notifications.attach(self.context)
+            self._channel.start()
+            await self._done
+            await self._channel.sent
+        finally:
+            self._log_here()
+
+    def _log_here(self) -> None:
+        self._log.forget(self.context.process_id, self._send)
 
     @property
     def is_busy(self) -> bool:
-        """Tell whether it is amid a batch or a transaction block."""
-        return self.is_in_batch or self.context.block.state != "idle"
+        """Tell whether it is amid a batch or a block, or has what its gateway lacks."""
+        is_open = self.is_in_batch or self.context.block.state != "idle"
+        return is_open or self._is_pinned or self.context.advisory_locks.are_held
 
     def abort(self, reason: str) -> None:
         """Give the stream up, and roll back what is open."""
+        self._log_here()
         if self._channel is not None:
             self._channel.abort(reason)
         self.connection.lost()
+
+    def dismiss(self) -> None:
+        """Have the gateway close the stream, once it has all answers (PROTOCOL rule 148)."""
+        self.is_dismissed = True
+        self._send(f.DISMISS_FRAME)
 
     # From the gateway: nodedb.pgwire.forwarding.channel.ChannelOwner
 
@@ -132,10 +182,7 @@ class ForwardedSession:
             if not self._unheard_count and self._effect_heard is not None:
                 self._effect_heard.set_result(None)
         else:
-            self._on_other_frame(kind)
-
-    def _on_other_frame(self, kind: int) -> None:
-        self.abort(f"a frame of kind {kind} from a gateway")
+            self.abort(f"a frame of kind {kind} from a gateway")
 
     def on_finished(self) -> None:
         """Take the end of what the client sends."""
@@ -144,11 +191,14 @@ class ForwardedSession:
     def on_broken(self, reason: str) -> None:
         """Take the loss of the gateway, or of the client."""
         del reason
+        self._log_here()
         self.connection.lost()
 
     def on_room(self) -> None:
         """Go on sending."""
         self._wire.backpressure.socket_drained()
+
+    # The beginning of a batch
 
     def _begin(self, header: f.BatchBegin, data: bytes) -> None:
         session = self.context
@@ -181,26 +231,46 @@ class ForwardedSession:
         if data:
             self.connection.receive(data)
 
-    @abstractmethod
     def _reason_to_refuse(self) -> str:
-        """Return why no transaction may begin here now, or "" if one may."""
+        node = self._node
+        if self._is_pinned or (node.transactions.epoch and not node.is_draining):
+            return ""
+        return "it is draining, or has no epoch"
 
-    def _refuse(
-        self,
-        reason: str,
-        *,
-        is_open: bool = False,
-        is_unknown: bool = False,
-        is_unavailable: bool = False,
-    ) -> None:
+    def _take_request(self, header: f.BatchBegin) -> bool:
+        """Prepare to record the batch's commit. Returns True if it is refused instead."""
+        block = self.context.block
+        self.has_heard = True
+        if header.block is not None and not carried_locks.take_over(self.context, header.block):
+            self._refuse("DDL has come between its block's reads and this batch")
+            self.connection.lost()
+            return True
+        self._may_refuse = (self._was_idle or header.block is not None) and not self._is_pinned
+        if self._may_refuse:
+            self._told_version = self.context.settings.version
+        if header.hint:
+            take_hint(self.context, header.hint)
+        if header.at_home is None:
+            self._home_request = None
+            block.record_request = self._forbid_effects if self._may_refuse else None
+            return False
+        self._home_request = self._homes.requests.named(self.gateway_epoch, *header.at_home)
+        block.record_request = self._record
+        if block.state == "idle":
+            block.commits_with_answer = True
+        elif block.state == "open" and not block.has_waiting_checks() and self._try_record():
+            block.record_request = None  # Then COMMIT can take its fast path.
+        return False
+
+    def _refuse(self, reason: str, *, is_open: bool = False, is_unavailable: bool = False) -> None:
         self._is_refusing = True
-        refusal = f.RefusalHeader(reason, is_open, is_unknown, is_unavailable)
+        refusal = f.RefusalHeader(reason, is_open, is_unavailable=is_unavailable)
         for frame in f.frames(f.REFUSED, refusal, b""):
             self._send(frame)
 
     async def announce_effect(self) -> None:
         """Have the gateway promise not to run the batch again."""
-        if self._hears_effects and not self._has_outside_effect:
+        if not self._has_outside_effect:
             heard = self._effect_heard = Waiter()
             self._unheard_count += 1
             self._send_now(f.EFFECT_FRAME)
@@ -209,25 +279,84 @@ class ForwardedSession:
 
     # Requests
 
-    @abstractmethod
-    def _take_request(self, header: f.BatchBegin) -> bool:
-        """Prepare to record the batch's commit. True means that it must not be executed."""
+    def _has_effects(self, transaction: Transaction) -> bool:
+        block = self.context.block
+        is_defining = block.overlay is not None and block.overlay.is_changed
+        return (
+            transaction.has_rows
+            or is_defining
+            or block.attached.find(CommitAnnouncement) is not None
+        )
 
-    def _record_of(self, data: bytes) -> bytes:
+    async def _forbid_effects(self, transaction: Transaction) -> None:
+        """Refuse to commit what the gateway took for a read (PROTOCOL rule 91)."""
+        if self._has_effects(transaction):
+            raise LeaderChanged
+
+    async def _record(self, transaction: Transaction) -> None:
+        request = self._home_request
+        if request is None or not self._has_effects(transaction):
+            return
+        requests = self._homes.requests
+        await requests.claim(transaction, request)
+        if not self.context.block.commits_with_answer or self.is_ending:
+            requests.record(transaction, request, self._recorded())
+        else:  # A procedure commits midway (PROTOCOL rule 164).
+            so_far = replace(self._sync.record(b"", 0, has_effects=True), is_partial=True)
+            requests.record_partial(transaction, request, f.encode_recorded(so_far))
+
+    def _try_record(self) -> bool:
+        """Do as ``_record`` if that takes no waiting.
+
+        ``record_request`` stays set: a statement that runs again needs a new record.
+        """
+        block, request = self.context.block, self._home_request
+        transaction = block.transaction
+        assert transaction is not None
+        assert request is not None
+        if not transaction.buffer.writes:
+            callbacks = block.attached.find(Callbacks)
+            return not (callbacks and callbacks.before_commit) and not self._has_effects(
+                transaction
+            )
+        try:
+            if not self._homes.requests.try_claim(transaction, request):
+                return False
+            self._homes.requests.record(transaction, request, self._recorded())
+        except SqlError:
+            return False  # The commit finds it again, and raises it.
+        return True
+
+    def _recorded(self) -> bytes:
+        """Return the rest of the answer, and the session's state as the commit will leave it."""
+        data = b""
+        if self.context.block.commits_with_answer:
+            data = bytes(self._wire.out) if self._draft is None else self._draft
+        if len(data) > RECORDED_BYTES_MAX:
+            if self._draft is None:
+                self._wire.flush()
+            else:
+                self._draft = b""
+                self.write(data)
+            data = b""
         has_effects = self.context.block.lasting_count != self._lasting_count
         return f.encode_recorded(self._sync.record(data, self._sent_bytes, has_effects=has_effects))
 
-    @abstractmethod
     def begin_commit(self) -> Waiter[Any] | None:
         """Begin to commit what the fast path has written; None if that is over already."""
+        block = self.context.block
+        if self._try_record():
+            return block.commit_rows()
+        self._committing = started(block.commit())
+        return self._committing
 
-    @abstractmethod
     def finish_commit(self) -> None:
         """End that commit. Raises what it failed with."""
-
-    def may_repeat_in_place(self) -> bool:
-        """Tell whether a fast-path statement that has surely not committed may run again here."""
-        return True
+        committing, self._committing = self._committing, None
+        if committing is None:
+            self.context.block.finish_commit(None)
+        elif committing.error is not None:
+            raise committing.error
 
     # To the gateway: nodedb.pgwire.io.ConnectionIo
 
@@ -318,7 +447,7 @@ class ForwardedSession:
         session = self.context
         number = self._number if self.is_in_batch else 0
         self.is_in_batch = False
-        session.block.completes = None
+        session.block.commits_with_answer = False
         is_idle = session.block.state == "idle"
         # The gateway reads Parse messages only in UTF-8.
         with_texts = self._wire.encoding is not None
@@ -333,28 +462,38 @@ class ForwardedSession:
             pinned,
             acquired,
             acquired is None and session.advisory_locks.are_any_held,
-            self._left_behind(),
+            (),
             None if is_idle or pinned else self._reading_block(),
             None if is_idle else self._slot_vshard(),
         )
         for frame in f.frames(f.END, end, data):
             self._send(frame)
 
-    @abstractmethod
     def _tied_state(self) -> tuple[str, f.AcquiredState | None]:
         """Return what pins the session to this node, and what its gateway has to take over."""
-
-    def _left_behind(self) -> tuple[str, ...]:
-        """Return what the session loses with this copy of it: nothing, since that pins it."""
-        return ()
+        session = self.context
+        session.block.record_request = self._home_request = None
+        if session.channels:
+            session.node.notifications.detach(session)  # The gateway listens from now on.
+        pinned, acquired = state.tied_state(session)
+        self._is_pinned = bool(pinned)
+        return pinned, acquired
 
     def _reading_block(self) -> f.ReadingBlock | None:
         """Describe the block if its gateway could go on with it."""
-        return None
+        session = self.context
+        if self._told_version is None or session.block.state != "open":
+            return None
+        block = reading_blocks.describe(session, self._told_version)
+        self._told_version = None if block is None else session.settings.version
+        return block
 
     def _slot_vshard(self) -> int | None:
         """Return where the block's COMMIT should be recorded, unless the gateway knows that."""
-        return None
+        transaction = self.context.block.transaction
+        if transaction is None or not transaction.buffer.writes:
+            return None
+        return self._homes.slot_beside(transaction.buffer, self.context.database_id)
 
     # nodedb.pgwire.gate.Gate
 
@@ -375,17 +514,51 @@ class ForwardedSession:
         del data
         return False
 
-    async def forward_login(self) -> bool:
-        """Return False, for the same reason."""
-        return False
-
-    @abstractmethod
     async def admit(self) -> None:
-        """Return once the batch that ``_begin`` has accepted may run."""
+        """Wait for the epoch lease, under which the catalog that plans the batch is the newest."""
+        if self.is_in_batch and self._may_refuse and not self.context.leadership.may_serve:
+            await self._wait_for_lease()
 
-    @abstractmethod
+    async def _wait_for_lease(self) -> None:
+        leadership, node = self.context.leadership, self._node
+        deadline = node.clock.monotonic() + LEASE_WAIT_SECONDS
+        self.context.is_running = True  # So that a cancellation is not missed.
+        try:
+            while not leadership.may_serve and node.clock.monotonic() < deadline:
+                await node.transactions.pause(PAUSE_SECONDS_MIN / 10)
+        finally:
+            self.context.is_running = False
+        if not leadership.may_serve or self.context.interrupts.pending is not None:
+            self._refuse("it has no epoch lease", is_unavailable=not leadership.may_serve)
+            raise ConnectionLost("refused")
+
     async def recover(self, error: Exception) -> bool:
-        """Refuse the batch in place of an error that another node may be able to avoid."""
+        """Refuse the batch in place of an error that the gateway may be able to avoid.
+
+        What the batch has done to this copy of the session ends with the refusal. Values that it
+        has drawn from a sequence only leave a gap.
+        """
+        block = self.context.block
+        may_have_committed = block.lasting_count != self._lasting_count
+        is_open = self._home_request is not None and (
+            isinstance(error, StatementCompletionUnknown)
+            or (isinstance(error, LeaderChanged) and may_have_committed)
+        )
+        is_harmless = not self._has_outside_effect and (
+            isinstance(error, LeaderChanged)
+            or (
+                isinstance(error, SurelyNotCommitted | StoreCorrupted)
+                and block.may_repeat
+                and not may_have_committed
+            )
+        )
+        if self.is_in_batch and (
+            is_open or (is_harmless and self._may_refuse and not self._has_sent)
+        ):
+            self._wire.out.clear()
+            self._refuse("its transaction has lost a leader", is_open=is_open)
+            raise ConnectionLost("refused")
+        return False
 
     def ends_at_flush(self) -> bool:
         """Return False, since the gateway decides where a batch ends; tell it of the Flush."""
@@ -423,19 +596,13 @@ class ForwardedSession:
         """Leave the client's socket to its gateway, which has the settings too."""
 
     def tcp_option(self, process_id: int, name: str) -> str | None:
-        """Tell that there is no socket here."""
-        del process_id, name
-        return None
-
-    def notify(self) -> None:
-        """Send no notifications between batches, because the gateway listens itself."""
-
-    def delivers_notifications(self) -> bool:
-        """Tell whether this side sends the client its notifications now.
-
-        Between batches, those that the gateway has come first, and only it knows when.
-        """
-        return self.is_in_batch
+        """Return what the client's socket had, unless the variable has changed since."""
+        del process_id
+        gateway = self.context.gateway
+        if gateway is None or name not in gateway.tcp_options:
+            return None
+        value, shown = gateway.tcp_options[name]
+        return shown if self.context.settings.get(name) == value else None
 
 
 class ForwardedConnection(Connection):
@@ -508,7 +675,6 @@ class _ForwardedCycle(QueryCycle):
         if self._forwarded.is_in_batch:
             super().deliver_asynchronous()
             return
-        self._forwarded.notify()
         session = self._forwarded.session
         context = session.context
         if context.notices or context.settings.has_changes:
@@ -516,7 +682,8 @@ class _ForwardedCycle(QueryCycle):
             self.wire.flush()
 
     def _delivers_notifications(self) -> bool:
-        return self._forwarded.delivers_notifications()
+        """Between batches, those that the gateway has come first, and only it knows when."""
+        return self._forwarded.is_in_batch
 
 
 class _ForwardedAnswers(FastAnswers):
@@ -541,7 +708,7 @@ class _ForwardedAnswers(FastAnswers):
         finally:
             forwarded.is_drafting = False
         block = forwarded.context.block
-        if block.completes is None or block.state != "implicit":
+        if not block.commits_with_answer or block.state != "implicit":
             forwarded.send_draft()
             return
         # A request: what the fast path has written commits now, together with the answer.
@@ -588,12 +755,6 @@ class _ForwardedAnswers(FastAnswers):
         self._forwarded.is_ending = False
         self._forwarded.drop_draft()
         self.fail(error, fast_path)
-
-    def fail(self, error: Exception, fast_path: FastPath | None = None) -> None:
-        """Hand an error to the coroutine, or have it run the statement again if that is allowed."""
-        if not self._forwarded.may_repeat_in_place():
-            self._repeatable = None
-        super().fail(error, fast_path)
 
 
 async def _opened(stream: Stream) -> Stream:

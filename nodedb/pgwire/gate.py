@@ -31,9 +31,6 @@ class Gate(Protocol):
     def send_at_once(self, data: bytes) -> bool:
         """Forward a packet that is one whole batch, without the coroutine; False: nothing done."""
 
-    async def forward_login(self) -> bool:
-        """Have another node fire the login triggers, up to ReadyForQuery; False: nothing done."""
-
     async def admit(self) -> None:
         """Return once the next messages are for the connection itself, or the input is used up.
 

@@ -71,7 +71,6 @@ class SessionManager(NodeServices[SessionContext]):
         "_worker_ids",
         "auto_analyze",
         "defaults",
-        "forwarded_leadership",
         "leadership",
         "read_only",
         "shared_counts",
@@ -88,9 +87,7 @@ class SessionManager(NodeServices[SessionContext]):
         """``defaults`` are the variables that sessions begin with."""
         super().__init__(**given)
         self.leadership: Leadership = AlwaysLeader()
-        """Tells the sessions of this process's clients whether they may run statements here."""
-        self.forwarded_leadership: Leadership = self.leadership
-        """The same for sessions that cannot forward: forwarded ones, and the node's own."""
+        """Tells this process's sessions whether they may run statements here."""
         self.transactions.locks.names = SessionLockNames(self)
         self.transactions.needed_snapshots = self._needed_snapshots
         self.read_only = ReadOnlySetting(self)
@@ -110,18 +107,9 @@ class SessionManager(NodeServices[SessionContext]):
         )
         self.metadata.on_catalog_change.append(self._follow_ceilings)
 
-    def forward_by(
-        self,
-        leadership: Leadership,
-        transport: Transport,
-        forwarded_leadership: Leadership | None = None,
-    ) -> None:
-        """Have sessions that begin from now on forward to the leader what this node may not serve.
-
-        ``forwarded_leadership`` is what this node's upstreams go by; another one only in tests.
-        """
+    def forward_by(self, leadership: Leadership, transport: Transport) -> None:
+        """Make the sessions that begin from now on those of a cluster's member."""
         self.leadership = leadership
-        self.forwarded_leadership = forwarded_leadership or leadership
         self.forwarding = Forwarding(leadership, transport, self.metadata, self.timers, self.clock)
 
     def _follow_ceilings(self, catalog: CatalogSnapshot) -> None:
@@ -218,7 +206,7 @@ class SessionManager(NodeServices[SessionContext]):
             system_user=system_user,
             connected_at=sql_timestamp(self.clock.wall_us()),
         )
-        opened = self._open(client, self._start_settings(role, found.id), self.leadership)
+        opened = self._open(client, self._start_settings(role, found.id))
         if is_console:
             # Or to look at a node's rate and times of statements would change them.
             opened.request.latency = Latency()
@@ -258,7 +246,6 @@ class SessionManager(NodeServices[SessionContext]):
         self,
         client: ClientIdentity,
         defaults: dict[str, str],
-        leadership: Leadership,
         remote_front_end: RemoteFrontEnd | None = None,
         interrupts: Interrupts | None = None,
     ) -> Session:
@@ -269,7 +256,7 @@ class SessionManager(NodeServices[SessionContext]):
             defaults,
             make_services=Services,
             statistics=self.statistics[client.database_id],
-            leadership=leadership,
+            leadership=self.leadership,
             remote_front_end=remote_front_end,
             interrupts=interrupts,
         )
@@ -357,7 +344,7 @@ class SessionManager(NodeServices[SessionContext]):
             system_user=prime.system_user,
         )
         defaults = {} if state is None else known_here(state.defaults)
-        opened = self._open(client, defaults, self.forwarded_leadership, front_end)
+        opened = self._open(client, defaults, front_end)
         session = self.sessions.forwarded[prime.process_id] = opened.context
         if (gateway := prime.state.gateway) is not None:
             settings = session.settings
@@ -389,7 +376,7 @@ class SessionManager(NodeServices[SessionContext]):
         defaults = self._start_settings(owner, client.database_id)
         if (waiting := self.sessions.find(process_id)) is not None:
             defaults["search_path"] = roles.maintenance_path(waiting, table)
-        session = self._open(client, defaults, self.forwarded_leadership, None, interrupts).context
+        session = self._open(client, defaults, None, interrupts).context
         session.restriction = roles.MAINTENANCE
         return session
 
@@ -404,7 +391,7 @@ class SessionManager(NodeServices[SessionContext]):
         assert role is not None
         client = self._without_connection(self._process_id_in(database), role, database_id)
         defaults = self._start_settings(role, database_id) | variables
-        opened = self._open(client, defaults, self.forwarded_leadership)
+        opened = self._open(client, defaults)
         self.sessions.local[client.process_id] = opened.context
         self._worker_ids.add(client.process_id)
         return opened

@@ -114,7 +114,6 @@ class Session:
         "_simple",
         "context",
         "key_tail",
-        "on_notified",
         "pause",
         "process_id",
         "request",
@@ -131,8 +130,6 @@ class Session:
         self.time_slice = context.time_slice
         self.pause = context.time_slice.pause
         """Let others run amid a value's computation; raises what interrupts the statement."""
-        self.on_notified: Callable[[], None] = _nothing
-        """Called when the client has been given all notifications."""
         self._simple = SimpleQueries(context, self.request)
         self._repeated = RepeatedStatements(context)
         # The context's own, for what each answer asks.
@@ -168,7 +165,7 @@ class Session:
     @property
     def is_recorded(self) -> bool:
         """Tell whether the batch commits at its end, in ``sync``, together with its answer."""
-        return self._block.completes is not None
+        return self._block.commits_with_answer
 
     @property
     def ends_on_error(self) -> bool:
@@ -182,16 +179,8 @@ class Session:
 
     async def log_in(self) -> None:
         """Fire the login triggers; their error refuses the client."""
-        if self.context.remote_front_end is None and self.has_login_triggers():
-            await self.fire_login_triggers()
-
-    def has_login_triggers(self) -> bool:
-        """Tell whether any would fire for a new client."""
-        return has_login_triggers(self.context)
-
-    async def fire_login_triggers(self) -> None:
-        """Run them here, for this node's client or for a gateway's."""
-        await fire_login_triggers(self.context, self.request)
+        if self.context.remote_front_end is None and has_login_triggers(self.context):
+            await fire_login_triggers(self.context, self.request)
 
     def reported_parameters(self) -> list[tuple[str, str]]:
         """Return the reported parameters."""
@@ -228,13 +217,7 @@ class Session:
         notifications = self._notifications.copy()
         self._notifications.clear()
         self.context.node.notifications.taken(self.context)
-        self.on_notified()
         return notifications
-
-    def forget_notifications(self, count: int) -> None:
-        """Forget the first notifications: another node has delivered them."""
-        self.context.node.notifications.taken(self.context, count)
-        del self._notifications[:count]
 
     def check_memory(self, byte_count: int, *, by_ceiling: bool = False) -> None:
         """Raise OutOfMemory (53200) unless one value may take so much while it is computed."""
@@ -342,7 +325,7 @@ class Session:
             if result.finish is not None:
                 await result.finish()
                 result.finish = None
-            if self._block.completes is not None:
+            if self._block.commits_with_answer:
                 if self._block.has_waiting_checks():
                     # It commits with its answer, which has to be known by then.
                     await finish_deferred(self.context)
@@ -352,7 +335,7 @@ class Session:
                 return
         if result.copy_in is not None:
             return
-        if self._block.completes is not None:
+        if self._block.commits_with_answer:
             return  # With the answer, at the end of the batch.
         finish = result.finish
 
@@ -749,10 +732,6 @@ class _SessionRegResolver:
     def fields(self, sql_type: SqlType) -> Fields | None:
         """Return the fields of a composite type."""
         return fields_of(self._session.catalog(), sql_type)
-
-
-def _nothing() -> None:
-    pass
 
 
 def _spread(formats: Sequence[int], columns: tuple[ResultColumn, ...] | None) -> Sequence[int]:

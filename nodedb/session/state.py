@@ -5,10 +5,9 @@ session works on a copy: it is primed with the state, and gives back what a batc
 side remembers what the other has seen (``StateSync``), so that little travels when little changes.
 A gateway may have several copies, of which it uses one at a time.
 
-``nodedb.session.state_parts`` declares what is copied, and what ties a session to a process. Where
-one node coordinates, a tie pins the session to that node (``pinned_by``). Under distributed
-coordination a session with a tie is not forwarded (``may_leave``), and what it acquires at its
-upstream either returns to the gateway or keeps the session there (``tied_state``).
+``nodedb.session.state_parts`` declares what is copied, and what ties a session to a process. A
+session with a tie is not forwarded (``may_leave``), and what it acquires at its upstream either
+returns to the gateway or keeps the session there (``tied_state``).
 """
 
 from __future__ import annotations
@@ -53,7 +52,6 @@ if TYPE_CHECKING:
 
 BLOCK_HOLDS_LOCKS: Final = "its transaction holds advisory locks"
 _STAYING_TIES: Final = tuple(tie for tie in TIES if not tie.returns)
-_LOSABLE_TIES: Final = tuple(tie for tie in _STAYING_TIES if not tie.ends_with_leader)
 _versions_of: Final = attrgetter(*(copy.version for copy in WHOLE_COPIES))
 
 
@@ -77,7 +75,7 @@ class StateSync:
         """Stop collecting changes for the other side."""
         self._prepared.missed.pop(self, None)
 
-    def export_all(self, *, with_gateway: bool = False) -> SessionState:
+    def export_all(self) -> SessionState:
         """Return the whole state, for a new forwarded session."""
         session = self._session
         settings = session.settings.export()
@@ -85,7 +83,7 @@ class StateSync:
         state = SessionState(
             msgspec.structs.replace(settings, defaults=defaults),
             roles=(session.session_user_id, session.user_id),
-            gateway=_gateway_facts(session) if with_gateway else None,
+            gateway=_gateway_facts(session),
             **self._statements(session.prepared, with_texts=True),
             **{copy.field: copy.export(session) for copy in WHOLE_COPIES},
         )
@@ -232,29 +230,6 @@ def block_state(session: SessionContext) -> BlockState | None:
     return BlockState(
         block.started_at, block.has_snapshot, block.carried_reads(), savepoints, snapshot
     )
-
-
-def pinned_by(session: SessionContext) -> str:
-    """Return why a session cannot go to another node, half a sentence; "" if it can."""
-    for tie in TIES:
-        if tie.ends_with_leader and tie.holds(session):
-            return tie.reason
-    return ""
-
-
-def left_behind(session: SessionContext) -> tuple[str, ...]:
-    """Return what a session would go on without at another leader, in half sentences."""
-    return tuple([tie.reason for tie in _LOSABLE_TIES if tie.holds(session)])
-
-
-def warn_of_loss(session: SessionContext, reasons: tuple[str, ...]) -> None:
-    """Tell the client what its session has ``left_behind``."""
-    for reason in reasons:
-        detail = f"If {reason} at its former leader, the session goes on without that."
-        session.notice("WARNING", "01000", "the session's leader was lost", detail)
-
-
-# Forwarding to a home's leader
 
 
 def may_leave(session: SessionContext) -> bool:

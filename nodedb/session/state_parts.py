@@ -45,9 +45,6 @@ class ProcessTie(NamedTuple):
     """Why the session cannot go on without that process, as half a sentence."""
     returns: bool = False
     """The gateway takes it over from an upstream. Otherwise the session stays at the upstream."""
-    ends_with_leader: bool = True
-    """Where one node coordinates, the session ends with that leader. Otherwise it goes on,
-    with a warning unless the part ``returns``."""
     after_commit: Callable[[SessionContext], object] | None = None
     """Whether a commit's record would lack some of it. By default that is so if it ``holds``."""
 
@@ -197,12 +194,10 @@ PARTS: Final = (
             attrgetter("random.position"),
             lambda s, series: s.random.restore(series),
         ),
-        # An upstream of an earlier release would ignore the copy.
         tie=ProcessTie(
             attrgetter("random.is_seeded"),
             "it has set a seed",
             returns=True,
-            ends_with_leader=False,
             after_commit=lambda _: False,
         ),
         discard=None,
@@ -214,7 +209,6 @@ PARTS: Final = (
         tie=ProcessTie(
             lambda s: s.node.slots.are_held_by(s.process_id),
             "it has a temporary replication slot",
-            ends_with_leader=False,
         ),
         discard=None,
     ),
@@ -237,7 +231,6 @@ PARTS: Final = (
         tie=ProcessTie(
             lambda s: s.attached and (kept := s.attached.find(PythonEntries)) and kept.may_exist,
             "it has entries in PL/Python's GD or SD",
-            ends_with_leader=False,
         ),
         discard=None,
     ),

@@ -1,7 +1,6 @@
-"""Whether this process may serve a statement on rows, and if not, which process may.
+"""Whether this process may serve a statement on rows.
 
-In a cluster, every process that has an epoch lease may serve. In an older cluster only one node
-may, and the others forward whole batches to it (``nodedb.server.older_clusters``).
+In a cluster, every process that has an epoch lease may serve.
 """
 
 from collections.abc import Callable
@@ -9,12 +8,9 @@ from typing import Final, Protocol
 
 from nodedb.runtime.waiter import Waiter
 
-GROUP_WITH_THE_ROWS: Final = "Group 1, which has the rows,"
-METADATA_LEADER: Final = "The leader of the metadata group"
-
 
 class Leadership(Protocol):
-    """The data group's leadership as this node knows it."""
+    """What this process may do now."""
 
     @property
     def may_serve(self) -> bool:
@@ -26,18 +22,14 @@ class Leadership(Protocol):
 
     @property
     def has_lease(self) -> bool:
-        """Tell the same, but without waking a group to renew a lease that has run out."""
+        """Tell the same, but without renewing a lease that has run out."""
 
     @property
     def leader_term(self) -> int:
-        """The term this node leads in, 0 when it does not.
+        """The epoch in which this process coordinates, 0 when it does not.
 
-        What was read, locked or validated in one term is never committed in another (rule 3).
+        What was read, locked or validated in one epoch is never committed in another (rule 3).
         """
-
-    @property
-    def leader_address(self) -> str | None:
-        """The rpc address of the leader if that is another node and known; None otherwise."""
 
     @property
     def may_serve_stale(self) -> bool:
@@ -45,10 +37,6 @@ class Leadership(Protocol):
 
         Not while it is installing a snapshot, nor after it was removed (rule 51).
         """
-
-    @property
-    def awaited(self) -> str:
-        """What a node that may not serve has to reach, as the subject of an error's detail."""
 
     def changed(self) -> Waiter[None]:
         """Return a waiter that is done as soon as one of these may have changed."""
@@ -60,36 +48,11 @@ class AlwaysLeader:
     may_serve: Final = True
     has_lease: Final = True
     leader_term: Final = 1
-    leader_address: Final = None
     may_serve_stale: Final = True
-    awaited: Final = GROUP_WITH_THE_ROWS
 
     def changed(self) -> Waiter[None]:
         """Return a waiter that is never done."""
         return Waiter()
-
-
-class WithReplica:
-    """Where a retry sends a read that a replica may answer as well as the leader."""
-
-    def __init__(self, leadership: Leadership, can_read: Callable[[], bool]) -> None:
-        self._leadership = leadership
-        self._can_read = can_read
-
-    @property
-    def may_serve(self) -> bool:
-        """Tell whether this node may answer now."""
-        return self._leadership.may_serve or self._can_read()
-
-    @property
-    def leader_address(self) -> str | None:
-        """The leader's address."""
-        return self._leadership.leader_address
-
-    @property
-    def awaited(self) -> str:
-        """Whom this node has to reach."""
-        return self._leadership.awaited
 
 
 class LeadershipWatch:

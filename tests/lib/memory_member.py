@@ -160,9 +160,7 @@ class MemoryMember:
         replicator, manager, metadata = self.replicator, self.transactions, self.metadata
         transport = self.transport
         self.directory = directory = GroupDirectory(replicator, metadata)
-        self.leadership = leadership = DataLeadership(
-            replicator, manager, metadata, self.address_of
-        )
+        self.leadership = leadership = DataLeadership(replicator, manager, metadata)
         self._propose_here = leadership.propose
         self.liveness = make_liveness(
             manager, metadata, leadership, transport, self.address_of, self.incarnation

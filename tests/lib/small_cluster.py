@@ -107,7 +107,7 @@ class Member(RaftMember):
         )
         manager.cluster_version = lambda: metadata.cluster.cluster_version
         transport = self.transport = MessagingTransport(self)
-        leadership = self.leadership = DataLeadership(replicator, manager, metadata, address_of)
+        leadership = self.leadership = DataLeadership(replicator, manager, metadata)
         liveness = self.liveness = make_liveness(
             manager, metadata, leadership, transport, address_of, self.incarnation
         )

@@ -97,7 +97,7 @@ class DistributedMember(PlacementMember):
             timers=self,
             outcome_of=self.metadata.refusal,
         )
-        leadership = DataLeadership(self.replicator, self.manager, self.metadata, str)
+        leadership = DataLeadership(self.replicator, self.manager, self.metadata)
         self.transport: Any = SimulatedTransport(self)
         self.tasks = self.timers = self
         self.liveness = make_liveness(

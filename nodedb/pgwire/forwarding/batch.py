@@ -77,8 +77,6 @@ class ClientBatch:
         self.statements = statements
         self.relations: tuple[int, ...] = ()
         """The relations that its queries read, if its execution site was worked out."""
-        self.sited: Sequence[SitedStatement] = ()
-        """Its statements with their plans, in that case."""
         self.may_be_stale = False
         """The leader answers it only because this node's replicas cannot at the moment."""
         self.started_at = 0.0
@@ -322,7 +320,6 @@ def _place_messages(
     site = max(placer.site, _site(placer.executed))
     batch = ClientBatch(placer.text, site, _statements(placer.executed))
     batch.relations = _relations(placer.executed)
-    batch.sited = placer.executed
     return batch
 
 
@@ -356,7 +353,6 @@ def _place_query(session: Session, query: m.Query) -> ClientBatch:
         return ClientBatch(query.text, ExecutionSite.EFFECTS, statements_of(session, query.text))
     batch = ClientBatch(query.text, _site(sited), _statements(sited))
     batch.relations = _relations(sited)
-    batch.sited = sited
     return batch
 
 

@@ -13,7 +13,6 @@ A session that allows stale reads tries the replicas even while the process has 
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, Any, Final, cast
 
 from cluster.follower_read.level import Strong
@@ -33,22 +32,20 @@ from nodedb.pgwire.messages.errors import ConnectionLost
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers.retry import budget_seconds
 from nodedb.session.plans.execution_site import ExecutionSite
-from nodedb.txn.leadership import WithReplica
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Sequence
+    from collections.abc import Sequence
 
     from cluster.follower_read.gate import Choice
     from nodedb.pgwire.gate import Gated
     from nodedb.session.context.api import FastPath
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.fast_path.base import FastStatement
-    from nodedb.session.peers.retry import RetryTarget
     from nodedb.session.session import Session
 
 COLLECT_BYTES_MAX: Final = 64 * 1024
 """A batch that has not ended by then goes on without knowing what it is."""
-FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.PasswordMessage)
+_FOR_THE_CONNECTION: Final = (m.Sync, m.Terminate, m.PasswordMessage)
 """Messages that belong to no batch if they come first."""
 _VAIN_TAGS: Final = frozenset((b"H", b"d", b"c", b"f"))
 """Messages that mean nothing between batches: Flush, and the rest of a failed COPY."""
@@ -68,9 +65,8 @@ class ClientGate:
         """Strong statements may have run here since the session last noted what it has seen."""
         self._is_amid_batch = False
         self._local = LocalBatch(self._cycle, session, forwarding.timers)
-        self._homeward: HomeForwarder | None = None
-        if forwarding.homes is not None:
-            self._homeward = HomeForwarder(connection, session, forwarding, forwarding.homes)
+        assert forwarding.homes is not None
+        self._homeward = HomeForwarder(connection, session, forwarding, forwarding.homes)
         self._unsubscribe = forwarding.watch.subscribe(self._on_leadership)
 
     @property
@@ -94,19 +90,15 @@ class ClientGate:
         """
         homeward, statement = self._homeward, cast("FastStatement", fast_path)
         if type(self._session.settings.read_level) is not Strong and self._prefers_replicas():
-            if self._session.block.state != "idle" or (homeward is not None and homeward.is_away):
+            if self._session.block.state != "idle" or homeward.is_away:
                 return True
             self._note_seen()
             return not (statement.reads_closed and self._stale.enter_at_once())
-        return homeward is not None and homeward.takes(statement.plan, values, formats)
+        return homeward.takes(statement.plan, values, formats)
 
     def send_at_once(self, data: bytes) -> bool:
         """Send a packet that is one whole batch to its upstream; False: nothing was done."""
-        return self._homeward is not None and self._homeward.send_at_once(data)
-
-    async def forward_login(self) -> bool:
-        """Return False, because login triggers run at the client's node."""
-        return False
+        return self._homeward.send_at_once(data)
 
     async def admit(self) -> None:
         """Answer the batches that come next as long as they are for another node."""
@@ -114,7 +106,7 @@ class ClientGate:
         decoder = self._wire.decoder
         self._local.end()
         self._stale.leave()
-        if self._homeward is not None and self._homeward.is_waiting:
+        if self._homeward.is_waiting:
             await self._homeward.finish()
         while not decoder.is_empty():
             if decoder.next_tag in _VAIN_TAGS:
@@ -125,7 +117,7 @@ class ClientGate:
             if session.channels and (announcer := session.node.notifications.announcer):
                 # As in PostgreSQL, the answer brings what was committed before the request.
                 await announcer.hear_recent()
-            if self._homeward is not None and await self._homeward.forward():
+            if await self._homeward.forward():
                 continue
             if self._may_run_here() or not await self._place():
                 break
@@ -147,14 +139,12 @@ class ClientGate:
 
     def wake(self) -> None:
         """Look again at what has come."""
-        if self._homeward is not None:
-            self._homeward.wake()
+        self._homeward.wake()
 
     def let_go(self) -> None:
         """Give the upstream up, because the client is gone or the session is over."""
         self._unsubscribe()
-        if self._homeward is not None:
-            self._homeward.let_go()
+        self._homeward.let_go()
 
     # Batches that no upstream has taken
 
@@ -180,7 +170,7 @@ class ClientGate:
         if not messages and is_whole:
             return False  # It is malformed, which the connection finds when it takes it.
         if messages and (
-            isinstance(messages[0], FOR_THE_CONNECTION)
+            isinstance(messages[0], _FOR_THE_CONNECTION)
             or batch.site is ExecutionSite.HERE
             or await self._stale.enter(batch, self._choose)
         ):
@@ -190,7 +180,7 @@ class ClientGate:
             return False
         self._take(batch, messages)
         try:
-            await self._until_served(batch, partial(self._put_back, batch))
+            await self._put_back_when_served(batch)
         finally:
             self._front.request.end_elsewhere()
             self._wire.resume_input()
@@ -221,7 +211,7 @@ class ClientGate:
             messages, is_whole = self._wire.decoder.peek()
             if is_whole or await self._wire.has_much_of_batch(COLLECT_BYTES_MAX):
                 break
-            if messages and isinstance(messages[0], FOR_THE_CONNECTION):
+            if messages and isinstance(messages[0], _FOR_THE_CONNECTION):
                 break
             try:
                 await self._wire.wait_input()
@@ -244,23 +234,15 @@ class ClientGate:
             take_messages(self._wire, batch)
         self._front.request.begin_elsewhere(batch.text or batch.query_text())
 
-    async def _until_served(
-        self, batch: ClientBatch, attempt: Callable[[str, float], Awaitable[None]]
-    ) -> None:
-        """Call ``attempt`` once a node may answer, or the replicas here may. Raises 57P03."""
+    async def _put_back_when_served(self, batch: ClientBatch) -> None:
+        """Begin a batch again once this process or its replicas may answer it. Raises 57P03."""
         session = self._session
-        leadership: RetryTarget = session.leadership
-        if batch.may_be_stale:
-            leadership = WithReplica(session.leadership, lambda: self._can_read_here(batch))
         used_seconds = self._forwarding.clock.monotonic() - batch.started_at
         await self._forwarding.retry.until_served(
-            attempt,
-            leadership=leadership,
-            budget_seconds=budget_seconds(session.settings.statement_timeout_ms, used_seconds),
-            interrupts=session.interrupts,
+            budget_seconds(session.settings.statement_timeout_ms, used_seconds),
+            session.interrupts,
+            or_else=lambda: batch.may_be_stale and self._can_read_here(batch),
         )
-
-    async def _put_back(self, batch: ClientBatch, _target: str, _left_seconds: float) -> None:
         raw = b"".join(batch.kept)
         if is_timed(raw):  # Otherwise a later batch would be charged.
             self._front.request.count_from(batch.started_at)

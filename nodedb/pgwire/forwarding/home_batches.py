@@ -147,7 +147,7 @@ class BatchSurvey:
         procedure = None
         if statement is not None and is_dml(statement) and not as_of.text_of(session, statement):
             plan = current_plan(session, prepared) or preparing.plan(session, prepared)
-        elif isinstance(statement, CallProcedure) and homes.follows_tenants:
+        elif isinstance(statement, CallProcedure):
             call = preparing.plan_call(session, prepared)
             plan, procedure = call.arguments, call.bound.call
         else:
@@ -187,7 +187,7 @@ class BatchSurvey:
         self, plan: PreparedPlan, route: HomeRoute, parameters: Row, *, has_effects: bool
     ) -> None:
         vshard = route.home or NO_VSHARD
-        if not route.home and self._homes.follows_tenants:
+        if not route.home:
             vshard = tenant_vshard(self._foreseen or self._session, route, parameters)
             if route.asks_index and self.keyed is None:
                 self.keyed = plan, parameters

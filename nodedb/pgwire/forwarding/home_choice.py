@@ -104,7 +104,7 @@ class UpstreamChoice:
         if session.settings.reads_at_replicas and self._reads_here(plan, values, formats):
             return False
         if route.tenant is not None:
-            if not self._stays_by_key(plan) and homes.follows_tenants and self.may_leave():
+            if not self._stays_by_key(plan) and self.may_leave():
                 parameters = decoded(session, plan, route.parameters, values, formats)
                 vshard = tenant_vshard(session, route, parameters)
                 if vshard != NO_VSHARD and homes.upstream_of(vshard):
@@ -112,7 +112,7 @@ class UpstreamChoice:
         elif route.asks_index:
             # A lone read tries the session's last tenant here, and can still leave if it misses.
             may_try = plan.is_read_only and session.block.state == "idle"
-            if not may_try and homes.follows_tenants and self.may_leave():
+            if not may_try and self.may_leave():
                 return True
         elif (
             route.home

@@ -60,13 +60,13 @@ class ForwardingLink:
         epoch: int,
         is_doubted: Callable[[], bool],
     ) -> None:
-        """Prepare the stream. A link to a home's leader names the ``epoch`` of this process.
+        """Prepare the stream. ``epoch`` is that of this process.
 
-        Its owner also says when the other node ``is_doubted``, and so may be silent only briefly.
+        The owner says when the other node ``is_doubted``, and so may be silent only briefly.
         """
         self.address = address
         self.node_id = 0
-        """Of the upstream, in a link to a home's leader."""
+        """Of the upstream."""
         self.epoch = epoch
         self._is_doubted = is_doubted
         self.sync = StateSync(session)
@@ -75,7 +75,6 @@ class ForwardingLink:
         """The forwarded session has ended in order, so the client's session is over."""
         self.broken_by = ""
         """Why the stream broke, once it did."""
-        self.pong_count = 0
         self.batch_number = 0
         """The number of the last batch that was sent."""
         self._ended_number = 0
@@ -83,14 +82,12 @@ class ForwardingLink:
         self._sequence_values = session.sequence_values
         self.is_on_hold = False
         self.is_relied_on = False
-        """The session has advisory locks or channels there, so silence counts between batches."""
+        """The session has advisory locks there, so silence counts between batches."""
         self.may_refuse_answer = True
         """False while the batch may commit, whatever becomes of its answer."""
-        self.heard_at = float("-inf")
         self.on_news: Callable[[f.Header | None, bytes], None] = lambda _header, _data: None
-        """Takes the NUMBER and LOG frames, which are no part of an answer."""
+        """Takes the LOG frames, which are no part of an answer."""
         self._owner: LinkOwner | None = owner
-        self._clock = forwarding.clock
         self._timers = forwarding.timers
         self._timer: Timer | None = None
         self._is_paused = False
@@ -104,10 +101,7 @@ class ForwardingLink:
         # It was too long for what clients may have this node hold: the rest is dropped.
         self._is_refused = False
         self._channel = Channel(
-            self,
-            forwarding.open(
-                address, session.client, self.sync.export_all(with_gateway=epoch > 0), epoch
-            ),
+            self, forwarding.open(address, session.client, self.sync.export_all(), epoch)
         )
 
     def start(self) -> None:
@@ -139,10 +133,6 @@ class ForwardingLink:
         """Send a frame, or as many as the data take."""
         for frame in f.frames(kind, header, data):
             self._channel.send(frame)
-
-    def ping(self) -> None:
-        """Ask whether it is there; ``pong_count`` grows when it is."""
-        self._channel.send(f.PING_FRAME)
 
     def end_input(self) -> None:
         """Tell that the client sends no more; what it has sent is still answered."""
@@ -199,13 +189,12 @@ class ForwardingLink:
             return
         self._has_heard = False
         self._timer = self._timers.later(PING_SECONDS, self._look)
-        self.ping()
+        self._channel.send(f.PING_FRAME)
 
     # nodedb.pgwire.forwarding.channel.ChannelOwner
 
     def on_chunk(self, chunk: bytes) -> None:
         """Take a frame."""
-        self.heard_at = self._clock.monotonic()
         self._has_heard = True
         try:
             frame = Frame(*f.decode_frame(chunk))
@@ -214,7 +203,7 @@ class ForwardingLink:
             self.on_broken(str(error))
             return
         if frame.kind == f.PONG:
-            self.pong_count += 1
+            pass  # It has broken the silence, which is all that it is for.
         elif frame.kind in (f.HOLD, f.GO):
             self.is_on_hold = frame.kind == f.HOLD
         elif frame.kind == f.EFFECT:

@@ -7,22 +7,18 @@ back and started again wherever it then belongs.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from nodedb.pgwire.forwarding.batch import ClientBatch
 from nodedb.pgwire.messages.codec import FrontendDecoder
 from nodedb.runtime.errors import SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session.plans.execution_site import ExecutionSite
-from sql.errors import CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
 
 if TYPE_CHECKING:
     from nodedb.pgwire.cycle import QueryCycle
     from nodedb.runtime.timers import Timers
     from nodedb.session.session import Session
-
-_LEADER_KNOWS_BETTER: Final = CannotConnectNow, ObjectNotInPrerequisiteState, SnapshotTooOld
-"""What may stop a statement here only: a group out of reach, a table changed meanwhile."""
 
 
 class LocalBatch:
@@ -38,10 +34,6 @@ class LocalBatch:
         self._lasting_count = 0
         self._series: tuple[int, ...] = ()
         """Where a seeded ``random()`` stood."""
-        self.has_entered = False
-        """It runs here though another node coordinates."""
-        self.was_refused = False
-        """It failed to run here in that way, so it has to go to the coordinator."""
 
     def begin(self) -> None:
         """Note that this node runs the messages that come next."""
@@ -55,17 +47,14 @@ class LocalBatch:
 
     def end(self) -> None:
         """Note that it has been answered."""
-        self._is_running = self.has_entered = False
+        self._is_running = False
 
     async def take_back(self, error: Exception) -> bool:
         """Have the batch run elsewhere if nothing of it has left or lasts."""
         session = self._session.context
         block = session.block
-        is_surely_not = isinstance(error, SurelyNotCommitted) or (
-            self.has_entered and isinstance(error, _LEADER_KNOWS_BETTER)
-        )
         if (
-            not is_surely_not
+            not isinstance(error, SurelyNotCommitted)
             or not self._is_running
             or not self._was_idle
             or not block.may_repeat
@@ -76,7 +65,6 @@ class LocalBatch:
         # Only then: a client that has got part of the answer knows the statements it has prepared.
         if raw is None or not self._wire.take_back_batch():
             return False
-        self.was_refused = self.has_entered
         if self._series:
             session.random.restore(self._series)
         for name in _parsed_names(raw):

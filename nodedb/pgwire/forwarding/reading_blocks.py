@@ -115,12 +115,7 @@ class ReadingCopy:
             timeouts.start_statement(limit_ms)
         try:
             await session.node.transactions.catch_up(session.interrupts)
-            await self._forwarding.retry.until_served(
-                _nothing,
-                leadership=session.leadership,
-                budget_seconds=budget_seconds(limit_ms),
-                interrupts=session.interrupts,
-            )
+            await self._forwarding.retry.until_served(budget_seconds(limit_ms), session.interrupts)
         finally:
             timeouts.stop_statement()
 
@@ -143,7 +138,3 @@ class ReadingCopy:
             # The read set has stayed at the upstream, so a later write cannot be validated.
             transaction.has_unchecked_reads = reading.is_serializable
         block.adopt_savepoints(reading.savepoints or ())
-
-
-async def _nothing(_target: str, _seconds: float) -> None:
-    """Succeed as soon as this process has its lease."""

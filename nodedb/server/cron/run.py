@@ -69,7 +69,7 @@ class ScheduledRun(Attachment):
         self.ended_at = 0.0
         self.error: BaseException | None = None
         self._node = node
-        self._epoch = node.forwarded_leadership.leader_term
+        self._epoch = node.leadership.leader_term
         self._session: Session | None = None
         self._timer: Timer | None = None
 
@@ -168,7 +168,7 @@ class ScheduledRun(Attachment):
         return message
 
     def _check_epoch(self) -> None:
-        if self._node.forwarded_leadership.leader_term != self._epoch:
+        if self._node.leadership.leader_term != self._epoch:
             raise LeaderChanged  # Another process may have had the claim in between.
 
     async def write_records(self, transaction: Transaction) -> None:

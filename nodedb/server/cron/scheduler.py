@@ -258,7 +258,7 @@ class Scheduler:
 
     async def _settle(self) -> None:
         """Wait until this node's replica has all that has committed."""
-        leadership = self._node.forwarded_leadership
+        leadership = self._node.leadership
         while not leadership.may_serve:
             if not self.is_leading:
                 raise LeaderChanged

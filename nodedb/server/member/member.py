@@ -161,7 +161,7 @@ class ClusterMember:
         self.directory = GroupDirectory(replicator, metadata)
         self.tasks = BackgroundTasks(SpacedTimers(timers, replicator.raft.resting_seconds))
         self._transactions = transactions
-        self.leadership = DataLeadership(replicator, transactions, metadata, self.address_of)
+        self.leadership = DataLeadership(replicator, transactions, metadata)
         self.liveness = make_liveness(
             transactions,
             metadata,
@@ -430,8 +430,8 @@ class ClusterMember:
             has_catalog = self._metadata.catalog.schema_version > 0
             cluster = self._metadata.cluster
             is_known = self.node_id in cluster.nodes and self._is_coordinating()
-            has_leader = self.serving.may_serve or self.serving.leader_address is not None
-            if has_catalog and is_known and has_leader and meta.leader_id:
+            has_lease = self.serving.may_serve
+            if has_catalog and is_known and has_lease and meta.leader_id:
                 if self._votes_as_it_should() or self._replicator.now() > restart_deadline:
                     return
                 await asyncio.sleep(POLL_SECONDS)

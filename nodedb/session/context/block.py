@@ -107,7 +107,7 @@ class TransactionBlock:
         "catalog_index",
         "charges",
         "chosen_time",
-        "completes",
+        "commits_with_answer",
         "deferred",
         "first_catalog",
         "forwarded_state",
@@ -190,8 +190,8 @@ class TransactionBlock:
         self.is_handed_over = False
         """The fast path began the transaction and left its one statement to the ordinary path."""
         self._commit_waiter: Waiter[int] | None = None
-        self.completes: object = None
-        """Not None while a forwarded request runs that commits by itself, as its batch ends."""
+        self.commits_with_answer = False
+        """True while a forwarded request runs that commits by itself, as its batch ends."""
         self.record_request: Callable[[Transaction], Awaitable[None]] | None = None
         """At a home's leader, adds the record of a forwarded request to what ``commit`` writes."""
         self.shared_snapshot = 0

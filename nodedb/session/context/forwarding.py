@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 from cluster.transport.methods import EXECUTE_AT_HOME
 from nodedb.runtime.waiter import Waiter
@@ -11,7 +11,7 @@ from nodedb.session.peers.retry import Retry
 from nodedb.txn.leadership import LeadershipWatch
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable
 
     from cluster.transport.api import Stream, Transport
     from nodedb.kv.metadata.state import MetadataState
@@ -28,7 +28,7 @@ CATALOG_WAIT_SECONDS_MAX: Final = 5.0
 
 
 class Forwarding:
-    """The way to upstreams, and the budget for finding one."""
+    """The way to upstreams, and the waiting for this process's lease."""
 
     def __init__(
         self,
@@ -38,14 +38,11 @@ class Forwarding:
         timers: Timers,
         clock: Clock,
     ) -> None:
-        self.leadership = leadership
         self.transport = transport
         self.timers = timers
         self.clock = clock
         self.watch = LeadershipWatch(leadership)
         self.retry = Retry(leadership, self.watch, timers, clock)
-        self.older_gate: Callable[..., Any] | None = None
-        """Makes the gates of new connections in such a cluster."""
         self.homes: HomeLeaders | None = None
         """The way to homes' leaders, on a member of a cluster."""
         self._metadata = metadata

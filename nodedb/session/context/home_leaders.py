@@ -86,11 +86,6 @@ class HomeLeaders:
             self._look_again()
         return database_id in self._with_tenants
 
-    @property
-    def follows_tenants(self) -> bool:
-        """Tell whether tenants' statements and CALL are forwarded."""
-        return True
-
     def _look_again(self) -> None:
         homes, catalog = self._metadata.cluster.homes, self._metadata.catalog
 

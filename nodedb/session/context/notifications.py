@@ -254,14 +254,9 @@ class NotificationHub:
 
     # What becomes of a session
 
-    def taken(self, session: ChannelUser, count: int | None = None) -> None:
-        """Note that what waited for a session, or the first of it, is on its way to the client."""
-        waiting = self._backlogs.pop(session, 0)
-        left = 0
-        if count is not None and waiting:
-            left = waiting - sum(_bytes_of(n[1:]) for n in session.channels.waiting[:count])
-            self._backlogs[session] = left
-        self._backlog_bytes -= waiting - left
+    def taken(self, session: ChannelUser) -> None:
+        """Note that what waited for a session is on its way to the client."""
+        self._backlog_bytes -= self._backlogs.pop(session, 0)
 
     def forget(self, session: ChannelUser) -> None:
         """Forget a session that is over."""

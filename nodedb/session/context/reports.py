@@ -349,8 +349,6 @@ class PeerAnswer(NamedTuple):
     address: str
     payload: bytes | None
     reason: str = ""
-    is_older: bool = False
-    """It has answered, but its release has no such report."""
     asked_us: int = 0
     round_trip_us: int = 0
 

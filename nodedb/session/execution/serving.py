@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.session.peers.retry import HERE, budget_seconds
+from nodedb.session.peers.retry import budget_seconds
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -27,14 +27,5 @@ async def wait_until_served(session: SessionContext) -> None:
             raise LeaderChanged
         assert forwarding is not None, "a standalone node may always serve"
         await forwarding.retry.until_served(
-            _here_only,
-            leadership=session.leadership,
-            budget_seconds=budget_seconds(session.settings.statement_timeout_ms),
-            interrupts=session.interrupts,
+            budget_seconds(session.settings.statement_timeout_ms), session.interrupts
         )
-
-
-async def _here_only(target: str, _seconds: float) -> None:
-    """Succeed if it is this node that serves the rows; LeaderChanged when another one does."""
-    if target != HERE:
-        raise LeaderChanged

@@ -261,7 +261,7 @@ class FastStatement(OwnMethods):
     def _commit(self) -> FastPathOutcome:
         """Commit the running transaction, which ``is_plain``."""
         session = self.session
-        if session.block.completes is not None:
+        if session.block.commits_with_answer:
             self._note(self.row_count)
             return True  # The forwarded connection commits it together with its answer.
         waiter = session.block.commit_rows()

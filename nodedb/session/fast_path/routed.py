@@ -245,7 +245,7 @@ class RoutedWrite(FastWrite):
             or cluster.wanted
             or session.portals
             or session.has_on_commit_tables
-            or session.block.completes is not None
+            or session.block.commits_with_answer
             or leaders.now() - leaders.fresh_at > FRESH_SECONDS
             or not self.admission.admit()
         ):

@@ -91,10 +91,10 @@ async def execute(
         session.block.is_handed_over = state == "idle"
         return None
     session.row_count += int(result.tag.rpartition(" ")[2])
-    if session.block.state == "implicit" and session.block.completes is None:
+    if session.block.state == "implicit" and not session.block.commits_with_answer:
         await commit(session)
     request.next_statement(prepared.text)
-    if session.block.completes is None:  # Otherwise the Sync commits, and then ends the request.
+    if not session.block.commits_with_answer:  # Otherwise the Sync commits, and ends the request.
         request.end()
     return FastPathAnswer(result.columns, result.rows, result.tag)
 

@@ -1,4 +1,4 @@
-"""Messages between a gateway and its forwarded session, in the chunks of an ``EXECUTE`` stream.
+"""Messages between a gateway and its forwarded session, in an ``EXECUTE_AT_HOME`` stream.
 
 A chunk is one frame: ``kind:1 | header_bytes:uint32 | header | data``; the header is MessagePack
 and empty for most kinds, the data are messages of PostgreSQL's protocol as they stand. What does
@@ -10,7 +10,6 @@ From the gateway::
     BATCH     a batch begins; its messages, as far as they have come
     DATA      more of them
     CANCEL    the running statement is to fail
-    TAKEN     the client has got all notifications of NOTIFY
     PING      is anybody there?
     EFFECT    the gateway will not run the batch again
 
@@ -24,16 +23,14 @@ From the forwarded session::
     HOLD, GO  send no more data for now, or again
     END       as DATA; the batch is over
     REFUSED   nothing of the batch has happened now; the stream is of no more use
-    NOTIFY    notifications for an idle client, the next ones after TAKEN
     PONG      the answer to PING
     LOG       an event for the gateway's log, or a part of one
     EFFECT    the batch is about to have an effect outside its transaction, and awaits EFFECT
     DISMISS   the upstream drains, and has nothing of the session; the gateway closes the stream
 
-LOG goes only to a gateway that has sent ``GatewayFacts``; earlier ones do not know it.
-EFFECT goes only to one whose ``Prime`` asks for it. A frame whose header makes it too long for a
-chunk is cut into pieces (``nodedb.pgwire.forwarding.channel``). A gateway that does not know
-DISMISS closes the stream too, as after any unknown frame.
+A frame whose header makes it too long for a chunk is cut into pieces
+(``nodedb.pgwire.forwarding.channel``). Headers are arrays, so a field that is called ``unused``
+keeps the later ones in the places where release 0.6.0 has them.
 
 The stream's request is a ``Prime``. When the forwarded session finishes the stream in order, the
 session is over; when it breaks, the forwarded session is lost, and with it what it had open. HOLD
@@ -52,12 +49,10 @@ PING: Final = ord("P")
 COPY_IN: Final = ord("G")
 END: Final = ord("E")
 REFUSED: Final = ord("R")
-NOTIFY: Final = ord("N")
 PONG: Final = ord("p")
 SKIP: Final = ord("S")
 PART: Final = ord("T")
 TURN: Final = ord("F")
-TAKEN: Final = ord("K")
 HOLD: Final = ord("H")
 GO: Final = ord("O")
 LOG: Final = ord("L")
@@ -77,8 +72,6 @@ KINDS: Final = frozenset(
         GO,
         END,
         REFUSED,
-        NOTIFY,
-        TAKEN,
         PONG,
         LOG,
         EFFECT,
@@ -211,7 +204,7 @@ class SessionState(msgspec.Struct, frozen=True, gc=False, array_like=True):
     roles: tuple[int, int] | None = None
     """The ids of the session user and the current role. The variables have only their names."""
     gateway: GatewayFacts | None = None
-    """Only in the request that opens a stream to a home's leader."""
+    """Only in the request that opens a stream."""
     defaults: dict[str, str] | None = None
     """The defaults that have changed at the gateway while the upstream had a block."""
     sources: tuple[str, ...] = ()
@@ -234,20 +227,7 @@ class Prime(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """The gateway's epoch."""
     system_user: str = ""
     hears_effects: bool = False
-    """The gateway answers EFFECT frames."""
-
-
-class RequestName(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """What names a batch that commits by itself, however often it is sent.
-
-    ``origin`` is the run of the gateway's node, ``number`` counts its requests. It can only have
-    committed above the timestamp ``since``. ``is_repeated``: it may have.
-    """
-
-    origin: int
-    number: int
-    since: int
-    is_repeated: bool = False
+    """Every gateway sets it, because an upstream of release 0.6.0 sends EFFECT frames only then."""
 
 
 class Recorded(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -284,15 +264,13 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     state: SessionState | None = None
     block: BlockState | None = None
     elapsed_ms: int = 0
-    request: RequestName | None = None
+    unused_request: None = None
     trace: str = ""
     """W3C ``traceparent`` of the client's request, where that is traced."""
     at_home: tuple[int, int, int] | None = None
     """Vshard, slot and number of a request to an upstream (``nodedb.txn.home_requests``)."""
-    highest_number: int = 0
-    """Always 0. It only keeps the later fields in their places."""
-    is_login: bool = False
-    """The batch is an empty query, in whose place the login triggers fire."""
+    unused_number: int = 0
+    unused_flag: bool = False
     hint: bytes = b""
     """The tenant that the gateway has found in an index (``nodedb.session.execution.tenants``)."""
     round_trips: int = 0
@@ -307,8 +285,7 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     ReadyForQuery's letter. ``catalog_index`` is the newest catalog change that the batch committed,
     0 for none. ``timestamp`` is at least what the session has read or written up to. ``pinned``
     says why the session cannot go to another upstream, "" if it can. ``holds_locks`` says that the
-    session or its transaction keeps advisory locks there. ``left_behind`` is what the session would
-    go on without, if it lost this upstream.
+    session or its transaction keeps advisory locks there.
     """
 
     number: int
@@ -319,7 +296,7 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     pinned: str
     acquired: AcquiredState | None = None
     holds_locks: bool = False
-    left_behind: tuple[str, ...] = ()
+    unused_texts: tuple[str, ...] = ()
     reading: ReadingBlock | None = None
     slot_vshard: int | None = None
     """A vshard that the open block has written, so that a slot there adds no group to COMMIT."""
@@ -331,23 +308,16 @@ class Cancel(msgspec.Struct, frozen=True, gc=False, array_like=True):
     message: str
 
 
-class Notifications(msgspec.Struct, frozen=True, gc=False, array_like=True):
-    """Header of NOTIFY: (process id, channel, payload)."""
-
-    notifications: tuple[tuple[int, str, str], ...]
-
-
 class RefusalHeader(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Header of REFUSED.
 
-    ``is_open``: an earlier run of the request may be committed, or will be; ask again by its name.
-    ``is_unknown``: nobody knows any more what has become of it. ``is_unavailable``: other batches
-    would be refused too.
+    ``is_open``: the request may be committed, or will be; its slot tells. ``is_unavailable``: other
+    batches would be refused too.
     """
 
     reason: str
     is_open: bool = False
-    is_unknown: bool = False
+    unused_flag: bool = False
     is_unavailable: bool = False
 
 
@@ -359,13 +329,12 @@ class LogPart(msgspec.Struct, frozen=True, gc=False, array_like=True):
     is_last: bool
 
 
-Header = BatchBegin | BatchEnd | Cancel | Notifications | RefusalHeader | LogPart
+Header = BatchBegin | BatchEnd | Cancel | RefusalHeader | LogPart
 _HEADERS: Final[dict[int, msgspec.msgpack.Decoder[Header]]] = {
     BATCH: msgspec.msgpack.Decoder(BatchBegin),
     CANCEL: msgspec.msgpack.Decoder(Cancel),
     END: msgspec.msgpack.Decoder(BatchEnd),
     REFUSED: msgspec.msgpack.Decoder(RefusalHeader),
-    NOTIFY: msgspec.msgpack.Decoder(Notifications),
     LOG: msgspec.msgpack.Decoder(LogPart),
 }
 _prime = msgspec.msgpack.Decoder(Prime)

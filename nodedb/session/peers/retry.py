@@ -1,19 +1,18 @@
-"""The retry loop: it sends a request to the node that serves the rows until one accepts it.
+"""The retry loop: it holds a request back until this process may serve it.
 
-An attempt that surely changed nothing (``NotServed``) is made again: at once when the leadership
-changed, else after a pause that grows. What may have happened is never repeated here; that is
-decided by the caller that made the attempt. When the budget is spent the client gets 57P03.
+It looks again at once when the leadership has changed, and otherwise after a pause that grows. When
+the budget is spent, the client gets 57P03.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Protocol, TypeVar
+from typing import TYPE_CHECKING, Final, Protocol
 
 from nodedb.runtime.waiter import Waiter
 from sql.errors import CannotConnectNow
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Callable
 
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.waiter import Interrupts
@@ -23,9 +22,6 @@ BUDGET_SECONDS_MAX: Final = 10.0
 """How long a client waits at most for a node to serve its request."""
 PAUSE_SECONDS_MIN: Final = 0.02
 PAUSE_SECONDS_MAX: Final = 0.5
-HERE: Final = ""
-"""The target of an attempt that is to be made on this very node."""
-_Answer = TypeVar("_Answer")
 
 
 class RetryTimer(Protocol):
@@ -42,30 +38,6 @@ class RetryTimers(Protocol):
         """Call after a delay."""
 
 
-class RetryTarget(Protocol):
-    """The part of a ``Leadership`` that tells where to make the next attempt."""
-
-    @property
-    def may_serve(self) -> bool:
-        """Tell whether this node may answer now."""
-
-    @property
-    def leader_address(self) -> str | None:
-        """The rpc address of the leader if that is another node and known; None otherwise."""
-
-    @property
-    def awaited(self) -> str:
-        """What a node that may not serve has to reach, as the subject of an error's detail."""
-
-
-class NotServed(Exception):
-    """The request was surely not executed; ``reason`` is half a sentence for the client."""
-
-    def __init__(self, reason: str) -> None:
-        super().__init__(reason)
-        self.reason = reason
-
-
 class Retry:
     """What the retries of one node have in common."""
 
@@ -76,43 +48,26 @@ class Retry:
         self._watch = watch
         self._timers = timers
         self._clock = clock
-        self.retry_count = 0
 
     async def until_served(
-        self,
-        attempt: Callable[[str, float], Awaitable[_Answer]],
-        *,
-        leadership: RetryTarget | None = None,
-        budget_seconds: float,
-        interrupts: Interrupts,
-    ) -> _Answer:
-        """Make attempts until one succeeds; raises what it raises, unless that is NotServed.
+        self, seconds: float, interrupts: Interrupts, *, or_else: Callable[[], bool] = bool
+    ) -> None:
+        """Return once this process may serve, ``or_else`` the request can do without that.
 
-        ``attempt`` gets the address of the node that leads, or HERE, and the seconds that are left.
-        Raises CannotConnectNow (57P03) when ``budget_seconds`` are over, and what interrupts the
-        wait.
+        Raises CannotConnectNow (57P03) after ``seconds``, and what interrupts the wait.
         """
-        asked = self._leadership if leadership is None else leadership
-        deadline = self._clock.monotonic() + budget_seconds
+        deadline = self._clock.monotonic() + seconds
         pause = PAUSE_SECONDS_MIN
-        while True:
-            target = HERE if asked.may_serve else asked.leader_address
-            reason = "no leader is known"
-            if target is not None:
-                try:
-                    return await attempt(target, max(deadline - self._clock.monotonic(), 0.0))
-                except NotServed as error:
-                    reason = error.reason
+        while not (self._leadership.may_serve or or_else()):
             left = deadline - self._clock.monotonic()
             if left <= 0:
-                raise _cannot_serve(asked.awaited, reason)
-            self.retry_count += 1
+                raise _cannot_serve()
             has_changed = await self._wait(min(pause, left), interrupts)
             # A new leader may need a moment before it serves: it is asked often at first.
             pause = PAUSE_SECONDS_MIN if has_changed else min(2 * pause, PAUSE_SECONDS_MAX)
 
     async def _wait(self, seconds: float, interrupts: Interrupts) -> bool:
-        """Wait for another leader, but not for ever: this node may learn of it late."""
+        """Wait for a change, but not for ever: this node may learn of it late."""
         waiter: Waiter[bool] = Waiter()
         timer = self._timers.later(seconds, lambda: _wake(waiter, has_changed=False))
         unsubscribe = self._watch.subscribe(lambda: _wake(waiter, has_changed=True))
@@ -124,16 +79,17 @@ class Retry:
 
 
 def budget_seconds(statement_timeout_ms: int, used_seconds: float = 0.0) -> float:
-    """Return how long to look for a node that serves a statement."""
+    """Return how long a statement may wait to be served."""
     if not statement_timeout_ms:
         return BUDGET_SECONDS_MAX
     return min(statement_timeout_ms / 1000 - used_seconds, BUDGET_SECONDS_MAX)
 
 
-def _cannot_serve(awaited: str, reason: str) -> CannotConnectNow:
+def _cannot_serve() -> CannotConnectNow:
     return CannotConnectNow(
         "the database system is not accepting connections",
-        detail=f"{awaited} cannot be reached: {reason}. Nothing was executed.",
+        detail="The leader of the metadata group cannot be reached: no leader is known. "
+        "Nothing was executed.",
         hint="Try again in a moment.",
     )
 

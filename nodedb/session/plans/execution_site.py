@@ -1,8 +1,8 @@
-"""A statement's execution site: any node, or only the node that leads the rows' group.
+"""A statement's execution site: any process, or only one that has its epoch lease.
 
-The rule is: when in doubt, at the leader. A statement stays at the node whose client sent it if it
-is known to touch nothing but its session and the catalog, so that sessions, catalogs and the state
-of the cluster can be looked at without a leader. ``EFFECTS`` is everything that may not run twice.
+The rule is: when in doubt, under the lease. A statement runs without one if it is known to touch
+nothing but its session and the catalog, so that sessions, catalogs and the state of the cluster can
+be looked at without a leader. ``EFFECTS`` is everything that may not run twice.
 """
 
 from __future__ import annotations
@@ -13,11 +13,8 @@ __suspension_class__ = "preparing"
 from enum import IntEnum
 from typing import TYPE_CHECKING, Any, Final
 
-from sql.ast import ddl
 from sql.ast import utility as u
-from sql.ast.node import ObjectDdl
 from sql.ast.query import Delete, Insert, Merge, Select, SetOperation, Update, Values
-from sql.ast.subscriptions import CreateSubscription
 from sql.binder.bound import (
     CallExpr,
     CastExpr,
@@ -224,36 +221,6 @@ _HERE: Final = (
     u.EmptyStatement,
     u.Load,
 )
-_RECORDABLE: Final = (
-    ddl.AlterDefaultPrivileges,
-    ddl.AlterOwner,
-    ddl.AlterRole,
-    ddl.AlterSequence,
-    ddl.AlterSettings,
-    ddl.AlterTable,
-    ddl.Comment,
-    ddl.CreateExtension,
-    ddl.CreateIndex,
-    ddl.CreateRole,
-    ddl.CreateSchema,
-    ddl.CreateSequence,
-    ddl.CreateStatistics,
-    ddl.CreateTable,
-    ddl.CreateTableAs,
-    ddl.CreateView,
-    ddl.Drop,
-    ddl.DropOwned,
-    ddl.DropRole,
-    ddl.Grant,
-    ddl.GrantRole,
-    ddl.ReassignOwned,
-    ddl.RefreshView,
-    ddl.Rename,
-    ddl.SetSchema,
-    ddl.SetStatisticsTarget,
-    ddl.Truncate,
-    ObjectDdl,
-)
 _AT_LEADER: Final = (u.Listen, u.Unlisten, u.SetConstraints, u.ImportSnapshot, u.LockStatement)
 _SAVEPOINTS: Final = (u.Savepoint, u.ReleaseSavepoint, u.RollbackToSavepoint)
 
@@ -318,14 +285,6 @@ def checks_call_routines(catalog: Catalog, types: Iterable[SqlType]) -> bool:
                 if part not in reached:
                     reached.append(part)
     return False
-
-
-def needs_leader_beside_rows(bound: BoundStatement) -> bool:
-    """Tell whether a statement that writes rows needs anything else that only the leader has."""
-    return bound.runs_routines or any(
-        not isinstance(node, _WRITES) and _site_of_node(node) > ExecutionSite.ROWS
-        for node in walk(bound.plan)
-    )
 
 
 def depends_on_process(bound: BoundStatement) -> bool:
@@ -420,19 +379,6 @@ def _site_of_explain(
 def is_analyzed(statement: u.Explain) -> bool:
     """Tell whether an EXPLAIN may run its statement."""
     return any(option.name.lower() == "analyze" for option in statement.options)
-
-
-def is_recordable(statement: Statement | None) -> bool:
-    """Tell whether all that a statement does outside a block comes with its commit.
-
-    Or else may be done twice: it draws from a sequence, or takes locks until its end. What calls
-    pg_notify is for the caller to leave out.
-    """
-    match statement:
-        case CreateSubscription() | ddl.Drop(kind="subscription"):
-            return False  # The publisher's slot comes or goes before the commit.
-        case _:
-            return isinstance(statement, (*_QUERIES, *_RECORDABLE))
 
 
 def changes_transaction(statement: Statement | None) -> tuple[bool, bool]:

@@ -31,7 +31,6 @@ from cluster.metadata.oracle import TimestampOracle, pack_timestamp
 from cluster.metadata.outcome import CommandRefused
 from nodedb.runtime.waiter import Interrupts, Runner, Waiter
 from nodedb.server.member.leadership.leftovers import finish_leftovers
-from nodedb.txn.leadership import GROUP_WITH_THE_ROWS
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
@@ -51,7 +50,7 @@ RETRY_SECONDS: Final = 0.2
 
 
 class DataLeadership:
-    """Tracks this member's leadership of groups 0 and 1. Implements ``nodedb.txn.leadership``.
+    """Tracks this member's leadership of groups 0 and 1.
 
     ``on_begin`` is called when a leader term begins, before any statement is served in it, and
     ``on_end`` when it ends.
@@ -62,7 +61,6 @@ class DataLeadership:
         replicator: Replicator,
         transactions: TransactionManager,
         metadata: MetadataState,
-        address_of: Callable[[int], str | None],
     ) -> None:
         self.leader_term = 0
         self.on_begin: list[Callable[[], None]] = []
@@ -73,7 +71,6 @@ class DataLeadership:
         self._replicator = replicator
         self._transactions = transactions
         self._metadata = metadata
-        self._address_of = address_of
         self._node_id = replicator.node_id
         self._now = replicator.now
         self._replica = replicator.replicas[FIRST_DATA_GROUP]
@@ -111,17 +108,6 @@ class DataLeadership:
         """Tell whether this node has both groups' leader leases now (PROTOCOL rule 37)."""
         now = self._now()
         return self._data.may_serve(now) and self._meta.may_serve(now)
-
-    @property
-    def leader_address(self) -> str | None:
-        """The rpc address of the data group's leader if that is another node, and known."""
-        leader = self._data.leader_id
-        return None if leader in (0, self._node_id) else self._address_of(leader)
-
-    @property
-    def awaited(self) -> str:
-        """What a waiting statement needs to reach, for its error message."""
-        return GROUP_WITH_THE_ROWS
 
     @property
     def may_serve_stale(self) -> bool:

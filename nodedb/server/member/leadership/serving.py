@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from nodedb.runtime.waiter import Waiter
-from nodedb.txn.leadership import METADATA_LEADER
 from nodedb.txn.liveness.calls import EpochCalls
 from nodedb.txn.liveness.process import Liveness
 
@@ -42,28 +41,10 @@ def make_liveness(
     return liveness
 
 
-class _EpochLeadership:
-    """What ``Serving`` says of a process that coordinates by itself."""
-
-    leader_address: Final = None
-    awaited: Final = METADATA_LEADER
-
-    def __init__(self, transactions: TransactionManager) -> None:
-        self._transactions = transactions
-
-    @property
-    def leader_term(self) -> int:
-        return self._transactions.epoch
-
-    def changed(self) -> Waiter[None]:
-        return Waiter()
-
-
 class Serving:
     """Tells sessions whether they may run here. Implements ``nodedb.txn.leadership.Leadership``.
 
-    The epoch lease decides. Until the process uses epochs, the leader term does: a new member has
-    none, and in an older cluster the leader is the one coordinator.
+    The epoch lease decides. A member asks for none until it knows a cluster that it can serve.
     """
 
     def __init__(
@@ -71,52 +52,42 @@ class Serving:
     ) -> None:
         self._leadership = leadership
         self._waiting: list[Waiter[None]] = []
-        self._lease: DataLeadership | Liveness = leadership
-        self._term: DataLeadership | _EpochLeadership = leadership
-
-        def use_epochs() -> None:
-            self._lease, self._term = liveness, _EpochLeadership(transactions)
-
-        liveness.when_started(use_epochs)
+        self._liveness = liveness
+        self._transactions = transactions
+        self._is_started = False
+        liveness.when_started(self._start)
         liveness.on_lease.append(self._notify)
         liveness.on_end.append(self._notify)
 
     @property
     def may_serve(self) -> bool:
         """Tell whether this process may begin a strong statement right now."""
-        return self._lease.may_serve
+        return self._is_started and self._liveness.may_serve
 
     @property
     def has_lease(self) -> bool:
         """Tell the same as ``may_serve``, without renewing a lease."""
-        return self._lease.has_lease
+        return self._liveness.has_lease
 
     @property
     def leader_term(self) -> int:
         """The epoch in which this process coordinates, or 0 if it does not."""
-        return self._term.leader_term
-
-    @property
-    def leader_address(self) -> str | None:
-        """The address of the one coordinator of an older cluster, if that is another node."""
-        return self._term.leader_address
+        return self._transactions.epoch if self._is_started else 0
 
     @property
     def may_serve_stale(self) -> bool:
         """Tell whether this process may answer from its applied state."""
         return self._leadership.may_serve_stale
 
-    @property
-    def awaited(self) -> str:
-        """What a waiting statement needs to reach."""
-        return self._term.awaited
-
     def changed(self) -> Waiter[None]:
         """Return a waiter that is done, in a later iteration, once something may have changed."""
-        waiter = self._term.changed()
+        waiter: Waiter[None] = Waiter()
         self._waiting = [each for each in self._waiting if not each.done]
         self._waiting.append(waiter)
         return waiter
+
+    def _start(self) -> None:
+        self._is_started = True
 
     def _notify(self) -> None:
         waiting, self._waiting = self._waiting, []

@@ -82,7 +82,7 @@ class TemporarySchemas:
 
     def _is_to_drop(self, process_id: int, schema: Schema) -> bool:
         node = self._sessions
-        if node.is_draining or not node.forwarded_leadership.leader_term:
+        if node.is_draining or not node.leadership.leader_term:
             return False
         if node.transactions.leader_term and schema.id in self._orphaned:
             return True

@@ -155,7 +155,7 @@ class Activity:
             report = await self._transport.call(address, STATUS, payload, DEADLINE_SECONDS)
         except RemoteError as error:
             self._silent.pop(node_id, None)
-            answer = blank._replace(reason=str(error), is_older=error.code == _UNKNOWN_SUBJECT)
+            answer = blank._replace(reason=str(error))
         except TransportError as error:
             self._silent[node_id] = clock.monotonic(), str(error)
             answer = blank._replace(reason=str(error))

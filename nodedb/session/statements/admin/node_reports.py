@@ -12,8 +12,8 @@ To add a report, follow ``nodedb.session.statements.views.setting_rows``:
 3. Gather it with ``quick_reports``. Describe a new view in ``tools/internal_views.toml``, and run
    ``tools/make_reference.py``.
 
-A new subject needs no cluster version: an older node refuses it, so its report is None and its
-answer ``is_older``. Older nodes must still be able to decode the report of a released subject.
+A new subject needs no cluster version: an older node refuses it, so its report is None. Older
+nodes must still be able to decode the report of a released subject.
 """
 
 from __future__ import annotations

@@ -140,12 +140,12 @@ async def _finish(session: SessionContext, environment: SessionDdlEnvironment) -
 async def commit_step(session: SessionContext) -> None:
     """Commit amid a statement, without the record that says that a forwarded request is done."""
     block = session.block
-    completes, record_request = block.completes, block.record_request
-    block.completes = block.record_request = None
+    with_answer, record_request = block.commits_with_answer, block.record_request
+    block.commits_with_answer, block.record_request = False, None
     try:
         await block.commit()
     finally:
-        block.completes, block.record_request = completes, record_request
+        block.commits_with_answer, block.record_request = with_answer, record_request
     block.ensure_transaction(session.query_start)
 
 

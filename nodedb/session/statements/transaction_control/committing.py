@@ -76,6 +76,6 @@ async def end_copy(session: SessionContext) -> None:
     if (
         session.block.state == "implicit"
         and not session.batch.in_multi_statement
-        and session.block.completes is None
+        and not session.block.commits_with_answer
     ):
         await commit(session)

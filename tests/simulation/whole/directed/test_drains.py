@@ -7,7 +7,7 @@ import signal
 import asyncpg
 import pytest
 
-from nodedb.pgwire.home_sessions import HomeSession
+from nodedb.pgwire.forwarded_session import ForwardedSession
 from nodedb.server.member.placement import placing
 from tests.simulation.whole.cluster import READY_SECONDS
 from tests.simulation.whole.directed.clients import outcome, roles, taking, with_table
@@ -25,7 +25,9 @@ OPENINGS = (
 
 
 async def start(world, size=3):
-    make_switchable("hangs up", HomeSession, "dismiss", lambda session: session.abort("drains"))
+    make_switchable(
+        "hangs up", ForwardedSession, "dismiss", lambda session: session.abort("drains")
+    )
     make_switchable("removes early", placing, "has_work_to_finish", lambda *_: False)
     cluster = await with_table(world, size)
     await cluster.nodes[0].query(

@@ -2,7 +2,7 @@
 
 import msgspec
 
-from nodedb.pgwire.home_sessions import HomeSession
+from nodedb.pgwire.forwarded_session import ForwardedSession
 from nodedb.session.peers.message import BatchBegin
 from tests.simulation.whole.world import ROOT
 
@@ -11,7 +11,7 @@ _NOTES = ROOT / "executed"
 
 def watch_upstreams() -> None:
     """Call it before nodes start."""
-    take_request = HomeSession._take_request
+    take_request = ForwardedSession._take_request
 
     def noting(session, header):
         address = session._homes.members.address_of(session._node.node_id)
@@ -19,7 +19,7 @@ def watch_upstreams() -> None:
             notes.write(msgspec.json.encode((address.partition(":")[0], header)) + b"\n")
         return take_request(session, header)
 
-    HomeSession._take_request = noting
+    ForwardedSession._take_request = noting
     _NOTES.touch()
 
 

@@ -29,7 +29,7 @@ from tests.lib.memory_member import GROUPS, RAFT, MemoryMember, first_command
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.pgwire.home_sessions import HomeSession
+    from nodedb.pgwire.forwarded_session import ForwardedSession
     from sql.errors import SqlError
 
 SYNC = b"S\0\0\0\x04"
@@ -239,7 +239,7 @@ class Client:
         assert self.upstream_session.is_in_batch
 
     @property
-    def upstream_session(self) -> HomeSession:
+    def upstream_session(self) -> ForwardedSession:
         """Its session's copy at the first node."""
         return self.world.upstream.home_sessions.sessions[self.process_id]
 

@@ -9,9 +9,10 @@ import pytest
 from forwarding_world import World, query
 from msgspec.structs import replace
 
+from nodedb.pgwire.forwarded_session import ForwardedSession
 from nodedb.pgwire.forwarding.batch import ClientBatch
 from nodedb.pgwire.forwarding.link import ForwardingLink
-from nodedb.pgwire.home_sessions import HomeSession, HomeSessions
+from nodedb.pgwire.home_sessions import HomeSessions
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session import state
 from nodedb.session.context import roles
@@ -200,7 +201,12 @@ async def _allow_effects(_session, _transaction):
 @pytest.mark.parametrize(
     ("schedule", "owner", "name", "broken"),
     [
-        (what_was_taken_for_a_read_commits_nothing, HomeSession, "_forbid_effects", _allow_effects),
+        (
+            what_was_taken_for_a_read_commits_nothing,
+            ForwardedSession,
+            "_forbid_effects",
+            _allow_effects,
+        ),
         (
             a_batch_that_leaves_a_failed_block_is_not_repeated,
             ClientBatch,

@@ -2,7 +2,6 @@
 
 from random import Random
 
-import msgspec
 import pytest
 
 from nodedb.session.peers import message as f
@@ -40,7 +39,6 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     (f.CANCEL, f.Cancel("why"), b"", "580000000591a3776879"),
     (f.PING, None, b"", "5000000000"),
     (f.PONG, None, b"", "7000000000"),
-    (f.TAKEN, None, b"", "4b00000000"),
     (f.COPY_IN, None, b"G", "470000000047"),
     (f.SKIP, None, b"", "5300000000"),
     (f.TURN, None, b"", "4600000000"),
@@ -54,14 +52,7 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
         b"C",
         "450000000d9b03a149c00405a0c0c290c0c043",
     ),
-    (
-        f.BATCH,
-        f.BatchBegin(3, request=f.RequestName(7, 8, 9, is_repeated=True)),
-        b"Q",
-        "42000000119b03c0c00094070809c3a0c000c2c4000051",
-    ),
     (f.REFUSED, f.RefusalHeader("no"), b"", "520000000794a26e6fc2c2c2"),
-    (f.NOTIFY, f.Notifications(((7, "c", "p"),)), b"", "4e00000008919193" + "07a163a170"),
     (f.LOG, f.LogPart("l", 20, is_last=True), b"x", "4c0000000593a16c14c378"),
 ]
 
@@ -73,62 +64,9 @@ def test_golden_bytes(kind: int, header: f.Header | None, data: bytes, golden: s
     assert f.decode_frame(frame) == (kind, header, data)
 
 
-def test_what_the_release_before_sends_is_understood_and_it_understands_this_one() -> None:
-    """It knows no ``trace``: a member more or less at the end does not matter."""
-    assert f.decode_frame(bytes.fromhex("42000000069503c0c000c051")) == (
-        f.BATCH,
-        f.BatchBegin(3),
-        b"Q",
-    )
-    before = msgspec.defstruct(
-        "BatchBegin", [("number", int), ("state", None), ("block", None)], array_like=True
-    )
-    sent = msgspec.msgpack.encode(f.BatchBegin(3, trace="00-1-2-01"))
-    assert msgspec.msgpack.decode(sent, type=before).number == 3  # type: ignore[attr-defined]
-
-
-def test_a_batch_from_before_login_triggers_is_understood() -> None:
-    assert f.decode_frame(bytes.fromhex("42000000099803c0c000c0a0c00051"))[1] == f.BatchBegin(3)
-
-
-def test_the_end_of_a_batch_in_wire_version_17_is_understood() -> None:
-    frame = bytes.fromhex("450000000b9903a149c00405a0c0c29043")
-    assert f.decode_frame(frame) == (f.END, f.BatchEnd(3, "I", None, 4, 5, ""), b"C")
-
-
-def test_a_block_in_wire_version_20_is_understood() -> None:
-    begin = f"42{len(STATE_HEX) // 2 + 16:08x}9b03{STATE_HEX}9309c390ccfac0a0c000c2c40000"
-    header = f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250)
-    assert f.decode_frame(bytes.fromhex(begin))[1] == header
-
-
-def test_frames_of_wire_version_18_are_understood() -> None:
-    begin = f"42{len(STATE_HEX) // 2 + 12:08x}9903{STATE_HEX}9209c3ccfac0a0c000c2"
-    for golden, header in (
-        (begin, f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250)),
-        ("450000000c9a03a149c00405a0c0c290c043", f.BatchEnd(3, "I", None, 4, 5, "")),
-    ):
-        assert f.decode_frame(bytes.fromhex(golden))[1] == header
-
-
-def test_frames_from_before_homes_are_understood() -> None:
-    for golden, header in (
-        ("42000000079603c0c000c0a051", f.BatchBegin(3)),
-        ("45000000089603a149c00405a043", f.BatchEnd(3, "I", None, 4, 5, "")),
-        ("520000000693a26e6fc2c2", f.RefusalHeader("no")),
-    ):
-        assert f.decode_frame(bytes.fromhex(golden))[1] == header
-    state = EARLIER_HEX.replace("9198a170", "9196a170").replace("c2050000c0", "c20500")
-    state = "95" + state[2:-6]  # Without the roles, and what follows them.
-    before = bytes.fromhex(f"97cd03e80a05ab3139322e302e322e313a377b{state}a0")
-    assert f.decode_prime(before) == f.Prime(1000, 10, 5, "192.0.2.1:7", 123, STATE)
-
-
-def test_frames_from_before_the_gateways_facts_are_understood() -> None:
-    state = "96" + EARLIER_HEX[2:-4]
-    before = bytes.fromhex(f"42{len(state) // 2 + 10:08x}9703{state}9209c3ccfac0a0c0")
-    header = f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250)
-    assert f.decode_frame(before) == (f.BATCH, header, b"")
+def test_a_batch_with_the_transaction_number_of_release_0_6_is_understood() -> None:
+    _, header, _ = f.decode_frame(bytes.fromhex("420000000e9b03c0c000c0a0c007c2c401780251"))
+    assert (header.number, header.hint, header.round_trips) == (3, b"x", 2)
 
 
 def test_every_kind_has_golden_bytes() -> None:
@@ -192,8 +130,3 @@ def test_garbage() -> None:
         assert kind in f.KINDS, f"seed 4, chunk {number}"
     with pytest.raises(f.BadFrame):
         f.decode_prime(b"\x91\x01")
-
-
-def test_the_end_of_a_batch_from_an_earlier_release_reports_no_locks() -> None:
-    _, end, _ = f.decode_frame(bytes.fromhex("45000000099703a149c00405a0c043"))
-    assert end == f.BatchEnd(3, "I", None, 4, 5, "", None, holds_locks=False)

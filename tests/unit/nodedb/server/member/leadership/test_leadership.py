@@ -202,7 +202,7 @@ def test_a_frozen_leader_that_thaws_serves_nothing() -> None:
     cluster.pass_time(6)
     assert not old.leadership.may_serve
     assert old.leadership.leader_term == 0
-    assert old.leadership.leader_address == old.address_of(new.node_id)
+    assert old.leadership.leader_id == new.node_id
 
 
 def test_isolated_leader_stops_serving_within_its_lease() -> None:

@@ -77,7 +77,11 @@ def test_dead_node_is_waited_for_only_briefly() -> None:
     assert asker.ask(GRACE_SECONDS).reason == "it is taken for dead"
 
 
-def test_answer_of_an_older_release_is_flagged() -> None:
+def test_node_that_refuses_a_subject_has_no_report_and_is_not_taken_for_silent() -> None:
     asker = Asker()
     asker.is_older = True
-    assert asker.ask(0).is_older
+    answer = asker.ask(0)
+    assert answer.payload is None
+    assert "no such report" in answer.reason
+    asker.delay, asker.is_older = 0.5, False
+    assert asker.ask(0.5).payload == b"report"
