@@ -217,17 +217,13 @@ def digests_of(store):
     }
 
 
-def require_refusal(node):
-    node.environment = {}
-    with pytest.raises(NodeFailed, match=r"ended with [1-9](?s:.*)stop all nodes"):
-        node.start()
-
-
 def require_refusal_and_go_back(node):
     old = node.environment
     assert node.stop() == 0
     before = digests_of(node.store)
-    require_refusal(node)
+    node.environment = {}
+    with pytest.raises(NodeFailed, match=r"ended with [1-9](?s:.*)stop all nodes"):
+        node.start()
     assert digests_of(node.store) == before
     start_all([node], old)
 
@@ -245,9 +241,16 @@ def test_a_node_beside_older_ones_exits_and_leaves_its_store(tmp_path, release, 
 
 
 @pytest.mark.parametrize("commit", [FIRST, NEXT_TO_LAST])
-def test_a_node_with_an_empty_store_does_not_join_older_ones(tmp_path, release, commit):
-    with running_cluster(tmp_path, 1, environment=release(commit)) as cluster:
-        (old,) = cluster.nodes
-        cluster.nodes.append(cluster.make_node(1))
-        require_refusal(cluster.nodes[1])
+def test_a_node_with_an_empty_store_waits_and_names_the_step(tmp_path, release, commit):
+    with (
+        ThreadPoolExecutor(1) as pool,
+        running_cluster(tmp_path, 1, environment=release(commit)) as cluster,
+    ):
+        (old,), new = cluster.nodes, cluster.make_node(1)
+        cluster.nodes.append(new)
+        starting = pool.submit(new.start, 3 * READY_SECONDS)
+        wait_for(lambda: "stop all nodes" in new.log(), READY_SECONDS, "word of the step")
         assert len(query(old, "SHOW NODES")) == 1
+        upgrade_all([old])
+        starting.result()
+        assert cluster_version_at(new) == WIRE_VERSION

@@ -34,7 +34,8 @@ RETRIED = psycopg.errors.SerializationFailure, psycopg.errors.StatementCompletio
 RACE = "CREATE TABLE race (v text); CREATE UNIQUE INDEX ON race (lower(v))"
 OUTDATED = "SELECT index_name FROM nodedb_internal.outdated_indexes"
 ALERTS = "SELECT summary FROM [SHOW ALERTS] WHERE name = 'NodedbRowsNeedMending'"
-MAY_SPLIT_WORDS = {"lexemes", "inlined", "called", "slugs", "caught"}
+CHANGED_SINCE_267F1499 = {"lexemes", "inlined", "called", "slugs", "caught", "trigrams"}
+"""The kinds that may split words, which later releases do otherwise."""
 
 
 @contextlib.contextmanager
@@ -120,7 +121,7 @@ def upgrade_indexes(tmp_path, release, history: str, size: int) -> None:
         if first == "267f1499":
             # Indexes that record no versions of their inputs are only compared with their rows.
             rebuilt = query(nodes[0], f"{OUTDATED} WHERE reason <> 'unchecked'")
-            assert {name.split("_")[0] for (name,) in rebuilt} <= MAY_SPLIT_WORDS
+            assert {name.split("_")[0] for (name,) in rebuilt} <= CHANGED_SINCE_267F1499
         for node in nodes:
             with racing(nodes, f"{node.port}_"):
                 verify(node)

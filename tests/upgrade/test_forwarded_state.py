@@ -16,7 +16,7 @@ def check_session(gateway):
         for text in ("SELECT nextval('s')", "INSERT INTO t DEFAULT VALUES RETURNING id"):
             drawn += client.execute(text, prepare=True).fetchone()
     assert drawn == sorted(set(drawn))
-    assert is_forwarded(gateway, client, "BEGIN; TABLE t")
+    assert is_forwarded(gateway, client, "BEGIN; TABLE t FOR KEY SHARE")
     assert client.execute("EXECUTE there(current_setting('app.n')::int)").fetchone() == (2,)
     client.execute("SELECT setval('other', 5), setseed(0); PREPARE back AS SELECT currval('other')")
     client.execute("COMMIT")
