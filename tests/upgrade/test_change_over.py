@@ -250,7 +250,7 @@ def test_a_node_with_an_empty_store_waits_and_names_the_step(tmp_path, release, 
         cluster.nodes.append(new)
         starting = pool.submit(new.start, 3 * READY_SECONDS)
         wait_for(lambda: "stop all nodes" in new.log(), READY_SECONDS, "word of the step")
-        assert len(query(old, "SHOW NODES")) == 1
+        assert query(old, "SELECT count(node_id) FROM [SHOW NODES]") == [(1,)]
         upgrade_all([old])
         starting.result()
         assert cluster_version_at(new) == WIRE_VERSION

@@ -120,7 +120,8 @@ def upgrade_indexes(tmp_path, release, history: str, size: int) -> None:
         upgrade_all(nodes)
         if first == "267f1499":
             # Indexes that record no versions of their inputs are only compared with their rows.
-            rebuilt = query(nodes[0], f"{OUTDATED} WHERE reason <> 'unchecked'")
+            # Their reason is "renewal" while that is under way.
+            rebuilt = query(nodes[0], f"{OUTDATED} WHERE reason NOT IN ('unchecked', 'renewal')")
             assert {name.split("_")[0] for (name,) in rebuilt} <= CHANGED_SINCE_267F1499
         for node in nodes:
             with racing(nodes, f"{node.port}_"):
