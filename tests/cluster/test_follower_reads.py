@@ -55,9 +55,14 @@ def counted(node: NodeProcess, name: str) -> float:
     raise AssertionError(name)
 
 
+def is_stale_here(plan: list[tuple[str]]) -> bool:
+    """A read that cannot be stale yet is a strong one, which a follower may answer too."""
+    return any("(follower)" in line and "strong," not in line for (line,) in plan)
+
+
 def reads_here(connection: psycopg.Connection[Any], table: str) -> bool:
     plan = connection.execute(f"EXPLAIN ANALYZE SELECT * FROM {table}").fetchall()  # type: ignore[call-overload]
-    return any("(follower)" in line for (line,) in plan)
+    return is_stale_here(plan)
 
 
 @pytest.mark.parametrize("level", ["strong", f"bounded_staleness:{BOUND_SECONDS}", "eventual"])
@@ -248,7 +253,7 @@ def test_as_of_system_time_on_a_follower(cluster: ClusterProcess) -> None:
         def is_local() -> bool:
             assert connection.execute(text).fetchone() == (1,)  # type: ignore[call-overload]
             plan = connection.execute("EXPLAIN ANALYZE " + text).fetchall()  # type: ignore[call-overload]
-            return any("(follower)" in line for (line,) in plan)
+            return is_stale_here(plan)
 
         wait_for(is_local, 10, "an answer of the follower's own")
         connection.execute(f"BEGIN AS OF SYSTEM TIME '{early}'")  # type: ignore[call-overload]

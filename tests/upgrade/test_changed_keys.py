@@ -34,8 +34,8 @@ RETRIED = psycopg.errors.SerializationFailure, psycopg.errors.StatementCompletio
 RACE = "CREATE TABLE race (v text); CREATE UNIQUE INDEX ON race (lower(v))"
 OUTDATED = "SELECT index_name FROM nodedb_internal.outdated_indexes"
 ALERTS = "SELECT summary FROM [SHOW ALERTS] WHERE name = 'NodedbRowsNeedMending'"
-CHANGED_SINCE_267F1499 = {"lexemes", "inlined", "called", "slugs", "caught", "trigrams"}
-"""The kinds that may split words, which later releases do otherwise."""
+UNCHANGED_SINCE_267F1499 = {"lowered", "raised", "excluded", "endless"}
+"""Kinds whose keys that release has computed as this one does, from no outside input."""
 
 
 @contextlib.contextmanager
@@ -119,10 +119,8 @@ def upgrade_indexes(tmp_path, release, history: str, size: int) -> None:
             write(nodes[0])
         upgrade_all(nodes)
         if first == "267f1499":
-            # Indexes that record no versions of their inputs are only compared with their rows.
-            # Their reason is "renewal" while that is under way.
-            rebuilt = query(nodes[0], f"{OUTDATED} WHERE reason NOT IN ('unchecked', 'renewal')")
-            assert {name.split("_")[0] for (name,) in rebuilt} <= CHANGED_SINCE_267F1499
+            outdated = {name.split("_")[0] for (name,) in query(nodes[0], OUTDATED)}
+            assert outdated.isdisjoint(UNCHANGED_SINCE_267F1499)
         for node in nodes:
             with racing(nodes, f"{node.port}_"):
                 verify(node)
