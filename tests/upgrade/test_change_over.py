@@ -254,3 +254,46 @@ def test_a_node_with_an_empty_store_waits_and_names_the_step(tmp_path, release, 
         upgrade_all([old])
         starting.result()
         assert cluster_version_at(new) == WIRE_VERSION
+
+
+def start_without_waiting(node, environment):
+    """Return the future of a start that may take its time."""
+    node.environment = environment
+    pool = ThreadPoolExecutor(1)
+    try:
+        return pool.submit(node.start)
+    finally:
+        pool.shutdown(wait=False)
+
+
+def test_a_member_that_comes_back_with_the_last_release_stays_out(tmp_path, release):
+    with old_cluster(tmp_path, release, f"{NEXT_TO_LAST}-{LAST}") as cluster:
+        *early, late = cluster.nodes
+        work = InterruptedWork(early[0])
+        kill_all(cluster.nodes)
+        start_all(early)
+        starting = start_without_waiting(late, release(LAST))
+        refusals = "SELECT * FROM [SHOW PEER HEALTH]"
+        wait_for(lambda: "upgrade the node" in str(query(early[0], refusals)), READY_SECONDS, "it")
+        work.go_on_at(early[1])
+        starting.result()
+        late.kill()
+        start_all([late])
+        work.check(late)
+
+
+def test_a_node_exits_if_the_older_ones_start_after_it(tmp_path, release):
+    with old_cluster(tmp_path, release, f"{NEXT_TO_LAST}-{LAST}") as cluster:
+        first, *others = cluster.nodes
+        work, version = InterruptedWork(first), cluster_version_at(first)
+        kill_all(cluster.nodes)
+        starting = start_without_waiting(first, {})
+        wait_for(lambda: "changes over once" in first.log(), READY_SECONDS, "its wait")
+        start_all(others, release(LAST))
+        with pytest.raises(NodeFailed, match=r"ended with [1-9](?s:.*)stop all nodes"):
+            starting.result()
+        assert cluster_version_at(others[0]) == version
+        work.go_on_at(others[0])
+        upgrade_all(others)
+        start_all([first])
+        work.check(first)

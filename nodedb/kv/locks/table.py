@@ -669,11 +669,6 @@ class LockTable:
         session.held = [r for r in dict.fromkeys(session.held) if self.modes_of(session, r)]
         self._shrink()
 
-    def blocking_owners(self, owner: LockOwner) -> list[LockOwner]:
-        """Return the owners that this one waits for right now."""
-        request = owner.waiting
-        return [] if request is None else list(request.lock.blockers(owner, request.mode, request))
-
     def entries(self) -> Iterator[tuple[Hashable, LockOwner, int, bool]]:
         """Yield (resource, owner, mode bits, granted) of all locks but the spilled ones."""
         for resource, current in self._locks.items():

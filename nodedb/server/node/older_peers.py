@@ -1,7 +1,7 @@
 """Keeps a node from opening its store beside running nodes that are too old.
 
 Opening raises the store's format, after which the earlier release refuses it. So this check only
-reads, and comes before everything else. The operator can then go back.
+reads, and comes before everything else. The operator can then go back (PROTOCOL rule 203).
 """
 
 from __future__ import annotations

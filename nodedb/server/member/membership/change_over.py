@@ -2,8 +2,8 @@
 
 Such a cluster has protocols that this release lacks. Its members replicate the logs as usual, but
 take no epoch and no leader term until one metadata entry has raised the version. The metadata
-leader proposes that entry, so a majority suffices, and a late member finds it in the log.
-``leadership.leftovers`` then ends what the older protocols have left undecided.
+leader proposes that entry, so a majority suffices, and a late member finds it in the log
+(PROTOCOL rule 202). ``leadership.leftovers`` then ends what was left undecided.
 """
 
 from __future__ import annotations

@@ -8,7 +8,6 @@ from typing import TYPE_CHECKING, Any
 import pytest
 from msgspec.structs import replace
 
-from cluster import features
 from cluster.ids import VSHARD_COUNT
 from nodedb.kv.leader import range_reads
 from nodedb.kv.leader.pending import Pending
@@ -91,10 +90,7 @@ def filled() -> SpreadRows:
 def db(filled: SpreadRows) -> Iterator[SpreadRows]:
     yield filled
     filled.rollback()
-    filled.cluster.cluster_version, filled.level = (
-        features.BATCHED_READS.version,
-        Level.READ_COMMITTED,
-    )
+    filled.level = Level.READ_COMMITTED
     filled.runner.memory_bytes, filled.on_trip = 1 << 30, lambda: None
 
 

@@ -46,7 +46,7 @@ def random_history(seed: int, *, in_batches: bool) -> list[Any]:
             timers.turn()
         seen.append({each.started: holders.locks.rows_of(each) for each in holders})
     assert bool(batch_count) == in_batches
-    for name in holders.everybody():
+    for name in [holder.started for holder in holders]:
         holders.free(name)
     assert not len(holders.locks)
     return seen

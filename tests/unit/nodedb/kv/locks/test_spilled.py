@@ -74,7 +74,8 @@ class Model:
             assert table.is_taken([key], mode, owner) == bool(against - {owner})
             assert table.modes_of(owner, mode) == self.mode(owner, mode)
         for owner, awaited, wanted in self.waits:
-            assert self.against(awaited, wanted) - {owner} <= set(table.blocking_owners(owner))
+            blockers = owner.waiting.lock.blockers(owner, wanted, owner.waiting)
+            assert self.against(awaited, wanted) - {owner} <= set(blockers)
 
 
 @pytest.mark.quick_sample(1)

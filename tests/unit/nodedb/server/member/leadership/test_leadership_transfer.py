@@ -12,10 +12,10 @@ from cluster.metadata.command import Setting
 from cluster.raft.message import Message, TimeoutNow
 from nodedb.server.member.leadership.leadership_transfer import (
     STEP_SECONDS,
-    TRANSACTIONS_SECONDS_MAX,
     LeadershipTransfers,
     avoids_leading,
 )
+from nodedb.server.member.placement.placing import TRANSACTIONS_SECONDS_MAX
 from tests.lib.small_cluster import row_key
 from tests.unit.nodedb.server.member.placement.test_placing import ALL, Placed
 
@@ -29,7 +29,6 @@ class Yielders(Placed):
             node.node_id: LeadershipTransfers(
                 node.replicator,
                 node.metadata,
-                node.manager,
                 node.is_live,
                 node.placing.hand_over,
                 node.directory.fitness,
