@@ -70,7 +70,7 @@ def _asks(node: ast.AST, names: set[str]) -> bool:
         case ast.Call(func=ast.Name(id="isinstance"), args=[_, classes]):
             return bool(
                 re.search(
-                    f"({'|'.join(KINDS)})(Snapshots|Rows|Locks|Commits|Store|Keys|Locker)",
+                    f"({'|'.join(KINDS)})(Snapshots|Rows|Locks|Committer|Store|Keys|Locker)",
                     ast.unparse(classes),
                 )
             )

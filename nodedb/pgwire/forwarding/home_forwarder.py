@@ -506,6 +506,10 @@ class HomeForwarder:
             session.block.forwarded_state = "idle"
             raise
         session.seen_timestamp = max(session.seen_timestamp, self._transactions.shown_timestamp())
+        if not answer and isinstance(pending := session.interrupts.pending, QueryCanceled):
+            # Nothing watched for it meanwhile, and a batch that runs again would forget it.
+            batch.cancel = pending
+            session.interrupts.clear()
         return answer
 
     # Either way

@@ -6,7 +6,7 @@ Each file is one job. It has the job's interface, and a class for each kind of c
 * ``rows``: the store through which it reads and writes.
 * ``locks``: what is released at a savepoint and at the end, and who waits for whom.
 * ``commits``: how a transaction commits, with or without DDL.
-* ``quiet_moments``: moments without a half committed catalog change.
+* ``ddl_exclusion``: moments without a half committed catalog change.
 * ``journals``: how the change feed reads the groups.
 * ``coordinators``: questions to all processes.
 

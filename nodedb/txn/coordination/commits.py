@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 
-class Commits(ABC):
+class Committer(ABC):
     """Makes a transaction durable and visible."""
 
     @abstractmethod
@@ -50,7 +50,7 @@ class Commits(ABC):
         """Record the new keys of a commit's rows, before their waiters are granted the locks."""
 
 
-class StandaloneCommits(Commits):
+class StandaloneCommitter(Committer):
     """One flush of the log commits entries of both groups atomically."""
 
     def __init__(self, manager: RunningTransactions) -> None:
@@ -86,7 +86,7 @@ class StandaloneCommits(Commits):
         moves.clear()
 
 
-class DistributedCommits(Commits):
+class DistributedCommitter(Committer):
     """``nodedb.txn.sharding.routed_commit`` chooses the way."""
 
     def __init__(self, router: Router) -> None:

@@ -5,19 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from nodedb.txn.coordination.commits import Commits, DistributedCommits, StandaloneCommits
+from nodedb.txn.coordination.commits import Committer, DistributedCommitter, StandaloneCommitter
 from nodedb.txn.coordination.coordinators import (
     Coordinators,
     DistributedCoordinators,
     StandaloneCoordinators,
 )
+from nodedb.txn.coordination.ddl_exclusion import (
+    DdlExclusion,
+    DistributedDdlExclusion,
+    StandaloneDdlExclusion,
+)
 from nodedb.txn.coordination.journals import DistributedJournals, Journals, StandaloneJournals
 from nodedb.txn.coordination.locks import DistributedLocks, Locks, StandaloneLocks
-from nodedb.txn.coordination.quiet_moments import (
-    DistributedQuietMoments,
-    QuietMoments,
-    StandaloneQuietMoments,
-)
 from nodedb.txn.coordination.rows import DistributedRows, Rows, StandaloneRows
 from nodedb.txn.coordination.snapshots import DistributedSnapshots, Snapshots, StandaloneSnapshots
 from nodedb.txn.sharding.router import Router
@@ -38,8 +38,8 @@ class Coordination:
     snapshots: Snapshots
     rows: Rows
     locks: Locks
-    commits: Commits
-    quiet_moments: QuietMoments
+    commits: Committer
+    ddl_exclusion: DdlExclusion
     journals: Journals
     coordinators: Coordinators
 
@@ -53,8 +53,8 @@ def standalone_coordination(manager: RunningTransactions) -> Coordination:
         snapshots=snapshots,
         rows=StandaloneRows(manager),
         locks=StandaloneLocks(manager),
-        commits=StandaloneCommits(manager),
-        quiet_moments=StandaloneQuietMoments(manager),
+        commits=StandaloneCommitter(manager),
+        ddl_exclusion=StandaloneDdlExclusion(manager),
         journals=StandaloneJournals(manager, snapshots),
         coordinators=StandaloneCoordinators(),
     )
@@ -70,8 +70,8 @@ def distributed_coordination(
         snapshots=DistributedSnapshots(router, closed),
         rows=DistributedRows(router),
         locks=DistributedLocks(router),
-        commits=DistributedCommits(router),
-        quiet_moments=DistributedQuietMoments(router),
+        commits=DistributedCommitter(router),
+        ddl_exclusion=DistributedDdlExclusion(router),
         journals=DistributedJournals(router),
         coordinators=DistributedCoordinators(router.running, liveness),
     )

@@ -88,7 +88,7 @@ async def _propose_between_changes(session: SessionContext, command: ClusterVers
     """Have every catalog change enter the log under the version with which it was checked."""
     manager = session.node.transactions
     transaction = session.block.ensure_transaction(session.query_start)
-    await manager.coordination.quiet_moments.exclude_ddl(transaction)
+    await manager.coordination.ddl_exclusion.exclude_ddl(transaction)
     try:
         index = await session.node.propose_metadata(command)
         liveness = manager.table_locks.liveness

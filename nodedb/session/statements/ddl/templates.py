@@ -103,7 +103,7 @@ async def _hold(
                 await lock(Claim(table.id, SHARE if outdated_indexes(table) else ACCESS_SHARE))
         if not session.leadership.may_serve:
             await serving.wait_until_served(session)
-        await manager.coordination.quiet_moments.wait_for_ddl(transaction, session.interrupts)
+        await manager.coordination.ddl_exclusion.wait_for_ddl(transaction, session.interrupts)
         newest = session.node.metadata.catalog
         if newest is snapshot or _copied(newest, template) == originals:
             return originals, manager.statement_store(transaction).newest()

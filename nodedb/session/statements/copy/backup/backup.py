@@ -147,7 +147,7 @@ async def _lock_all(session: SessionContext) -> tuple[CatalogSnapshot, int]:
     while True:
         if not session.leadership.may_serve:
             await serving.wait_until_served(session)
-        if (now := await manager.coordination.quiet_moments.exclude_ddl(transaction)) is None:
+        if (now := await manager.coordination.ddl_exclusion.exclude_ddl(transaction)) is None:
             await manager.pause(_PAUSE_SECONDS)
             session.interrupts.check()
             continue

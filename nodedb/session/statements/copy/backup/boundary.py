@@ -26,7 +26,7 @@ async def take_boundary(session: SessionContext) -> int:
     manager = session.node.transactions
     while True:
         await serving.wait_until_served(session)
-        now = await manager.coordination.quiet_moments.quiet_timestamp(
+        now = await manager.coordination.ddl_exclusion.quiet_timestamp(
             transaction, session.interrupts
         )
         if now is not None:

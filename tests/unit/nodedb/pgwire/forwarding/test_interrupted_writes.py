@@ -6,9 +6,6 @@ from forwarding_world import Client, World
 from sql.errors import AdminShutdown
 
 WRITE = "INSERT INTO t VALUES (3, 'z')"
-CANCEL_IS_FORGOTTEN = pytest.mark.xfail(
-    reason="a gateway forgets a cancellation that comes while it settles a request", strict=True
-)
 
 
 def terminate(client: Client) -> None:
@@ -61,7 +58,7 @@ def test_termination_after_the_commit(world: World, client: Client) -> None:
         (terminate, "unknown", ["E ERROR 40003", "E FATAL 57P01"]),
         (cancel, "unknown", ["E ERROR 40003"]),
         (terminate, "voided", ["E FATAL 57P01"]),
-        pytest.param(cancel, "voided", ["E ERROR 57014"], marks=CANCEL_IS_FORGOTTEN),
+        (cancel, "voided", ["E ERROR 57014"]),
         (terminate, "committed", ["C INSERT 0 1", "E FATAL 57P01"]),
         (cancel, "committed", ["C INSERT 0 1"]),
     ],

@@ -276,12 +276,7 @@ def test_a_seed_comes_back_from_the_upstream(client):
     assert client.rows("SELECT random() FROM generate_series(1, 4)") == drawn
 
 
-DAMAGE_IS_PASSED_ON = pytest.mark.xfail(
-    reason="a gateway that reads a damaged slot in its own replica reports the damage", strict=True
-)
-
-
-@pytest.mark.parametrize("next_leader", [pytest.param(2, marks=DAMAGE_IS_PASSED_ON), 3])
+@pytest.mark.parametrize("next_leader", [2, 3])
 def test_a_damaged_record_leaves_the_outcome_unknown(world, client, monkeypatch, next_leader):
     get, slots = MemorySpace.get, storage_prefix(HOME_REQUEST_STORAGE_ID)
 

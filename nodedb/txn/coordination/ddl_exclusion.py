@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from nodedb.txn.transaction import Transaction
 
 
-class QuietMoments(ABC):
+class DdlExclusion(ABC):
     """Keeps the DDL of other transactions out for a moment."""
 
     @abstractmethod
@@ -37,7 +37,7 @@ class QuietMoments(ABC):
         """Wait until the next snapshot has the rows and the catalog of one moment."""
 
 
-class StandaloneQuietMoments(QuietMoments):
+class StandaloneDdlExclusion(DdlExclusion):
     """A moment is an event-loop iteration without a catalog change in flight."""
 
     def __init__(self, manager: RunningTransactions) -> None:
@@ -63,7 +63,7 @@ class StandaloneQuietMoments(QuietMoments):
         """Do nothing, because one batch of the log has both."""
 
 
-class DistributedQuietMoments(QuietMoments):
+class DistributedDdlExclusion(DdlExclusion):
     """A moment lasts while the caller holds the global lock ``CATALOG_COMMIT``."""
 
     def __init__(self, router: Router) -> None:
