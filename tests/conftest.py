@@ -16,6 +16,7 @@ import pytest
 
 from tests.lib import choosing, distributions, servers, tiers
 from tests.lib.budget import Budget
+from tests.lib.costs import CostRecorder
 from tests.lib.no_skips import NoSkips
 from tests.lib.node_process import PSQL, NodeProcess, SqlServer, fork_nodes
 
@@ -90,6 +91,14 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="SECONDS",
         help="begin no test after this time, except those that are marked every_run",
     )
+    group.addoption(
+        "--each-function",
+        action="store_true",
+        help="leave out the slow cases, but for the first of a test that has no others",
+    )
+    group.addoption(
+        "--record-costs", type=Path, metavar="FILE", help="append each test's time and CPU there"
+    )
     group.addoption("--no-skips", action="store_true", help="fail if a test is skipped")
 
 
@@ -103,6 +112,8 @@ def pytest_configure(config: pytest.Config) -> None:
     option = config.option
     if option.budget is not None:
         config.pluginmanager.register(Budget(option.budget, float(config.getini("timeout"))))
+    if option.record_costs:
+        config.pluginmanager.register(CostRecorder(option.record_costs))
     if option.no_skips and not hasattr(config, "workerinput"):
         config.pluginmanager.register(NoSkips())
     if option.since or option.share or option.budget is not None:
@@ -135,7 +146,8 @@ def pytest_pycollect_makeitem() -> Iterator[None]:
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     chosen = config.option.tier or tiers.FOLDERS
-    kept = [item for item in items if tiers.tier_of(item) in chosen]
+    candidates = tiers.of_each_function(items) if config.option.each_function else items
+    kept = [item for item in candidates if tiers.tier_of(item) in chosen]
     if config.option.cluster:
         kept = [item for item in kept if "serve" in item.fixturenames]
     if _FILES in config.stash:

@@ -34,8 +34,6 @@ OperationStep = Literal[
     "relocation/decided",
     "placement/change",
     "placement/record",
-    "second_group/begin",
-    "second_group/end",
 ]
 """The steps of cluster operations at which ``POST /debug/fault`` can make a node die.
 

@@ -26,7 +26,7 @@ _SNAPSHOTS = (
     *("histories", "isolation", "list_append", "collection"),
 )
 _FORWARDING = (
-    *("forward", "gateway", "batches", "clients_node", "lost_leader", "random_sessions"),
+    *("forward", "batches", "clients_node", "lost_leader", "random_sessions"),
     *("outside_effects", "home_leaders", "round_trips", "led_tenants", "upstreams", "histories"),
 )
 _STORAGE = (

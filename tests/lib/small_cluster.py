@@ -1,7 +1,7 @@
 """A cluster with one data group under distributed coordination, whose tests say what happens.
 
 Each member has all that the product has below sessions: leadership, epochs, the group's leader,
-transactions, global locks and closed timestamps. ``tests.lib.raft_cluster`` has the layers below.
+transactions, global locks and closed timestamps. ``tests.lib.replicated_nodes`` has the layers below.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ from nodedb.server.member.reads.follower_reads import KEEP_UP_SECONDS, FollowerR
 from nodedb.server.member.transactions.global_locks import GlobalLockWiring
 from nodedb.txn.manager import TransactionManager
 from nodedb.txn.snapshots.mvcc_gc import Horizon
-from tests.lib.raft_cluster import Killed, RaftCluster, RaftMember
+from tests.lib.replicated_nodes import Killed, RaftCluster, RaftMember
 from tests.simulation.transport import SimulatedTransport
 
 if TYPE_CHECKING:

@@ -82,3 +82,18 @@ def mark_all_but_a_sample(cases: Sequence[pytest.Item]) -> None:
             sample = {fast[len(fast) * number // count] for number in range(count) if fast}
             for case in set(fast) - sample:
                 case.add_marker(mark)
+
+
+def of_each_function(items: Sequence[pytest.Item]) -> list[pytest.Item]:
+    """Return the cases that are not slow, and the first case of each test that has only slow ones."""
+    fast = [item for item in items if not item.get_closest_marker("slow")]
+    covered, kept = {_function_of(item) for item in fast}, set(fast)
+    for item in items:
+        if _function_of(item) not in covered:
+            covered.add(_function_of(item))
+            kept.add(item)
+    return [item for item in items if item in kept]
+
+
+def _function_of(item: pytest.Item) -> str:
+    return item.nodeid.partition("[")[0]

@@ -35,7 +35,8 @@ ANSWER_SECONDS: Final = 3.0
 async def refuse_older_peers(config: NodeConfig) -> None:
     """Check a store that an earlier release has opened last. Raises StorageError.
 
-    A peer that does not answer counts as stopped. ``change_over`` refuses one that comes later.
+    A peer that does not answer counts as stopped. If it comes later, the transport refuses it, or,
+    if it runs the last release, ``change_over`` ends this node.
     """
     identity, topology = read_members(str(config.store))
     if identity is None or topology is None:
@@ -54,7 +55,8 @@ async def refuse_older_peers(config: NodeConfig) -> None:
     if refusal := refusal_beside(peers):
         raise StorageError(
             f"{refusal}. The store is unchanged, so the earlier release can run on it again. "
-            "That is also the way if the cluster version was raised while this node was down"
+            "That is also the way if the cluster version was raised while this node was down, or "
+            "just before it was killed"
         )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from cluster import features
 from cluster.metadata.oracle import physical_ms
 from cluster.metadata.settings import value_of
 from nodedb.backup.log.archiver import SLOT_PREFIX
@@ -140,16 +141,20 @@ def index_invalid(
 
 @CHECKS.finds("an index whose keys an earlier release may have computed otherwise")
 def index_outdated(
-    cluster: ClusterFacts, _facts: GatheredFacts, _limits: DoctorThresholds
+    cluster: ClusterFacts, facts: GatheredFacts, _limits: DoctorThresholds
 ) -> Iterator[DoctorFinding]:
     advice = "The cluster is rebuilding it, unless rows-need-mending names an obstacle."
+    command, newest_keys = "", features.CORRECTED_EXPRESSIONS
+    if cluster.cluster_id and not newest_keys.is_active(cluster.cluster_version):
+        advice = "The cluster rebuilds it once you raise the cluster version, which is final."
+        command = sql_command(facts, f"ALTER CLUSTER SET version = {newest_keys.version}")
     for database in cluster.databases:
         for index in database.outdated_indexes:
             summary = (
                 f"index {index.name} in database {database.name} is outdated ({index.reason}): "
                 "statements may scan its table instead"
             )
-            yield DoctorFinding(FindingWeight.WARNING, summary, advice)
+            yield DoctorFinding(FindingWeight.WARNING, summary, advice, command)
 
 
 @CHECKS.finds(

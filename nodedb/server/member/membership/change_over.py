@@ -21,7 +21,7 @@ from nodedb.runtime.tasks import loop_result
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Coroutine, Iterable
+    from collections.abc import Callable, Coroutine, Sequence
 
     from cluster.metadata.command import Command
     from cluster.metadata.data import ClusterData
@@ -44,12 +44,15 @@ def is_too_old(cluster: ClusterData) -> bool:
     return bool(cluster.groups) and not cluster.is_served
 
 
-def refusal_beside(peers: Iterable[Peer]) -> str:
+def refusal_beside(peers: Sequence[Peer]) -> str:
     """Return why a member of a cluster that is too old cannot run beside these, or ""."""
     older = sorted({peer.address for peer in peers if peer.wire_version < WIRE_VERSION})
     if not older:
         return ""
-    return f"an earlier release runs at {', '.join(older)}, and {THE_STEP}"
+    sentence = f"an earlier release runs at {', '.join(older)}, and {THE_STEP}"
+    if any(peer.wire_version >= WIRE_VERSION for peer in peers):
+        sentence += " (if the others have changed over already, stop only those named here)"
+    return sentence
 
 
 def objection_to(peer: Peer, cluster: ClusterData) -> str:
@@ -70,7 +73,7 @@ class ClusterChangeOver:
         *,
         metadata: MetadataState,
         core: RaftCore,
-        peers: Callable[[], Iterable[Peer]],
+        peers: Callable[[], Sequence[Peer]],
         propose: Callable[[Command], Coroutine[Any, Any, int]],
         refuse: Callable[[str], None],
     ) -> None:
@@ -88,7 +91,7 @@ class ClusterChangeOver:
             return ""
         return (
             f"the cluster has version {cluster.cluster_version}, and changes over once a majority "
-            "runs this release"
+            f"runs this release; {THE_STEP}"
         )
 
     async def wait(self) -> None:

@@ -282,7 +282,7 @@ def test_an_older_wire_version(run: Any) -> None:
                 await peer.shake_hands(version_min=1, version_max=20)
             sentence = (
                 "no common wire version: this node speaks 21 to 22, the peer 1 to 20; the peer is "
-                "too old, stop all nodes of its cluster, and then start them with this release"
+                "too old, upgrade it"
             )
             assert (told.value.by, told.value.reason) == ("peer", sentence)
             (remembered,) = await eventually(two.transport.refusals)

@@ -23,7 +23,7 @@ from nodedb.kv.replication.replicator import REPLICATED_ENTRY_BYTES_MAX
 from nodedb.kv.replication.withdrawal import stored_withdrawal
 from nodedb.runtime.errors import DamagedValue
 from sql.errors import ConfigurationLimitExceeded
-from tests.lib.raft_cluster import Killed, RaftCluster
+from tests.lib.replicated_nodes import Killed, RaftCluster
 from tests.lib.small_cluster import row_key
 
 if TYPE_CHECKING:

@@ -109,7 +109,7 @@ def test_a_request_from_before_the_term_is_renewed_and_keeps_its_age() -> None:
 def test_the_tables_of_an_unknown_commit_stay_locked_while_it_may_get_a_timestamp() -> None:
     script = Script(Commit=[None])
     manager, table_id = SimulatedNode().transactions, 16384
-    router = SimpleNamespace(coordinator=script.coordinator)
+    router = SimpleNamespace(coordinator=script.coordinator, running=manager)
     manager.use(distributed_coordination(router, None, None))
     transaction = manager.begin(1, Interrupts())
     transaction.participants = script.participants

@@ -79,6 +79,7 @@ def test_a_member_refuses_beside_the_last_release(is_leader):
         cluster, is_leader=is_leader, peers=[peer(LAST), peer(WIRE_VERSION, 3)]
     )
     assert refusal.startswith("an earlier release runs at host:2, and")
+    assert refusal.endswith("stop only those named here)")
     assert (logged, cluster.cluster_version) == ([], LAST - 1)
 
 

@@ -23,7 +23,7 @@ from nodedb.storage.snapshot_format import CHUNK_BYTES_MIN
 from nodedb.storage.snapshot_receive import SnapshotInbox
 from nodedb.storage.snapshot_source import SnapshotSources
 from tests.lib.memory_transport import MemoryNetwork, MemoryTransport
-from tests.lib.raft_cluster import RaftCluster
+from tests.lib.replicated_nodes import RaftCluster
 from tests.unit.nodedb.kv.replication.test_replicated import propose, value
 
 if TYPE_CHECKING:
