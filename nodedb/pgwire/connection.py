@@ -130,9 +130,7 @@ class Connection:
         if wire.waiter is not None:
             wire.take_awaited(data, wire.waiter)
             return
-        if (refusal := wire.take_early(data)) is not None:
-            # Another node has the beginning of the batch, and waits for its end.
-            self.terminate(FatalError(refusal))
+        wire.take_early(data)
         wire.pause_if_full()
         if self._gate is not None:
             self._gate.wake()

@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from nodedb.pgwire.answer_guard import AnswerGuard
+from nodedb.pgwire.client_socket import RemoteSocket
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.cycle import QueryCycle
 from nodedb.pgwire.fast_answers import FastAnswers
@@ -92,6 +93,9 @@ class ForwardedSession:
         self._log = log
         self._told_version: int | None = None
         """The version of the variables that the gateway has, while the block has only read."""
+        facts = prime.state.gateway
+        self._socket = RemoteSocket(facts.tcp_options) if facts is not None and prime.peer else None
+        """None for a client that has not come over TCP."""
         self.session = node.open_forwarded(prime, self)
         self.context = session = self.session.context
         self._node = node
@@ -137,6 +141,7 @@ class ForwardedSession:
             await self._channel.sent
         finally:
             self._log_here()
+            self._wire.release_held()  # Until now the channel may have held an unread answer.
 
     def _log_here(self) -> None:
         self._log.forget(self.context.process_id, self._send)
@@ -593,16 +598,15 @@ class ForwardedSession:
     def set_client_options(
         self, process_id: int, check_interval_ms: int, tcp_options: dict[str, int]
     ) -> None:
-        """Leave the client's socket to its gateway, which has the settings too."""
+        """Only note the options. The gateway sets them when it gets the variables."""
+        del process_id, check_interval_ms
+        if self._socket is not None:
+            self._socket.set_options(tcp_options)
 
     def tcp_option(self, process_id: int, name: str) -> str | None:
-        """Return what the client's socket had, unless the variable has changed since."""
+        """Return what the client's socket has with the variable's value."""
         del process_id
-        gateway = self.context.gateway
-        if gateway is None or name not in gateway.tcp_options:
-            return None
-        value, shown = gateway.tcp_options[name]
-        return shown if self.context.settings.get(name) == value else None
+        return "0" if self._socket is None else self._socket.option(name)
 
 
 class ForwardedConnection(Connection):
@@ -610,16 +614,12 @@ class ForwardedConnection(Connection):
 
     def __init__(self, forwarded: ForwardedSession, settings: PgWireSettings) -> None:
         self._forwarded = forwarded
-        super().__init__(forwarded, settings, self._open, self._on_over)
+        super().__init__(forwarded, settings, self._open, forwarded.close)
         self.wire.start_messages(settings.message_bytes_max)
         self.wire.on_copy_in = forwarded.begin_copy
 
     async def _open(self, _connection: Connection) -> FrontEndSession:
         return self._forwarded.session
-
-    def _on_over(self) -> None:
-        self.wire.release_held()
-        self._forwarded.close()
 
     def _make_cycle(self) -> QueryCycle:
         return _ForwardedCycle(self.wire, self._forwarded)
@@ -696,9 +696,11 @@ class _ForwardedAnswers(FastAnswers):
         self._forwarded = forwarded
 
     def _is_refused(self, fast_path: FastPath) -> bool:
-        """Return False, because it is the gateway that buffers the answer."""
-        del fast_path
-        return False
+        """End the drafting first, because the coroutine may write the error at once."""
+        self._forwarded.is_drafting = False
+        is_refused = super()._is_refused(fast_path)
+        self._forwarded.is_drafting = not is_refused
+        return is_refused
 
     def _send_answer(self, fast_path: FastPath, template: Template | None) -> None:
         forwarded = self._forwarded
@@ -706,7 +708,9 @@ class _ForwardedAnswers(FastAnswers):
         try:
             super()._send_answer(fast_path, template)
         finally:
-            forwarded.is_drafting = False
+            has_draft, forwarded.is_drafting = forwarded.is_drafting, False
+        if not has_draft:
+            return
         block = forwarded.context.block
         if not block.commits_with_answer or block.state != "implicit":
             forwarded.send_draft()

@@ -21,31 +21,19 @@ class LongInput:
         self._held = Share(buffers)
         self.is_coming = False
 
-    def take(
-        self, byte_count: int, decoder: FrontendDecoder, *, is_awaited: bool
-    ) -> SqlError | None:
-        """Count what has come; returns the error that the message is refused with from now on.
-
-        ``is_awaited``: the session has finished all messages before this one.
-        """
+    def take(self, byte_count: int, decoder: FrontendDecoder) -> None:
+        """Count what has come, or have the decoder refuse the message from now on."""
         self.is_coming = True
         if decoder.is_refusing:
-            return None
+            return
         try:
-            decoder.check_coming(is_awaited=is_awaited)
+            decoder.check_coming()
             self._held.take(byte_count)
         except SqlError as error:
             self._held.release()
             decoder.refuse(error)
-            return error
-        return None
 
-    def end(self, decoder: FrontendDecoder) -> SqlError | None:
-        """Note that all of the message has come; returns what it was refused for."""
+    def end(self) -> None:
+        """Note that all of the message has come, or that no more will."""
         self.is_coming = False
-        self._held.release()
-        return decoder.take_refusal()
-
-    def release(self) -> None:
-        """Hold nothing any more."""
         self._held.release()

@@ -15,6 +15,7 @@ from nodedb.pgwire.buffers import SMALL_BYTES
 from nodedb.pgwire.messages import backend
 from nodedb.pgwire.messages import message as m
 from nodedb.pgwire.messages.errors import ConnectionLost, FatalError, error_fields, framing_lost
+from nodedb.pgwire.messages.stand_ins import refusal_in
 from sql.errors import ProtocolViolation, SqlError
 from sql.functions.long_calls import answering
 
@@ -174,8 +175,10 @@ async def _copy_in(wire: ClientWire, copy: CopyIn) -> str:
                 await copy.data(message.data)  # type: ignore[union-attr]  # kind narrows it
             elif kind is m.CopyDone:
                 return await copy.done()
-            elif kind is m.CopyFail:
-                copy.fail(message.reason)  # type: ignore[union-attr]  # kind narrows it
+            elif type(message) is m.CopyFail:
+                if (refusal := refusal_in(message.reason.encode())) is not None:
+                    raise refusal
+                copy.fail(message.reason)
             elif kind is m.Terminate:
                 raise ConnectionLost("terminated")
             elif kind is not m.Flush and kind is not m.Sync:

@@ -36,7 +36,6 @@ if TYPE_CHECKING:
     from nodedb.pgwire.messages.message import FrontendMessage
     from nodedb.pgwire.repeated_answer import RepeatedAnswer
     from nodedb.session.context.api import FrontEndSession
-    from sql.errors import SqlError
     from sql.types.encodings.encoding import Encoding
 
 _NO_JOB: Final = Job(Account())
@@ -150,23 +149,20 @@ class ClientWire:
         """Take bytes for the waiting coroutine, and wake it unless a long message is incomplete."""
         self.feed(data)
         if self.decoder.is_amid_message:
-            self._long_input.take(len(data), self.decoder, is_awaited=True)
+            self._long_input.take(len(data), self.decoder)
             return
         self.waiter = None
-        error = self._long_input.end(self.decoder) if self._long_input.is_coming else None
-        if error is None:
-            waiter.set_result(None)
-        else:
-            waiter.set_error(error)
+        if self._long_input.is_coming:
+            self._long_input.end()
+        waiter.set_result(None)
 
-    def take_early(self, data: bytes) -> SqlError | None:
-        """Buffer bytes while the coroutine is busy. Returns the error if a message is refused."""
+    def take_early(self, data: bytes) -> None:
+        """Buffer bytes while the coroutine is busy."""
         self.feed(data)
         if self.decoder.is_amid_message:
-            return self._long_input.take(len(data), self.decoder, is_awaited=False)
-        if self._long_input.is_coming:
-            self._long_input.end(self.decoder)
-        return None
+            self._long_input.take(len(data), self.decoder)
+        elif self._long_input.is_coming:
+            self._long_input.end()
 
     def pause_if_full(self) -> None:
         """Stop reading from the socket if much input is buffered."""
@@ -186,7 +182,7 @@ class ClientWire:
 
     def release_held(self) -> None:
         """Release this connection's share of the node's client buffers."""
-        self._long_input.release()
+        self._long_input.end()
         self.backpressure.held.release()
 
     # Input as the coroutine reads it

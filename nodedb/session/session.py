@@ -72,6 +72,7 @@ from sql.errors import (
     DuplicatePreparedStatement,
     InvalidCursorName,
     ProtocolViolation,
+    QueryCanceled,
     SqlError,
     UniqueViolation,
 )
@@ -678,7 +679,12 @@ class Session:
             await participants.unlocked()
 
     def interrupt(self, error: Exception) -> None:
-        """Have the running statement raise an error at its next safe point."""
+        """Have the running statement raise an error at its next safe point.
+
+        The error replaces a pending cancellation, which would hide the end of the session.
+        """
+        if isinstance(self.context.interrupts.pending, QueryCanceled):
+            self.context.interrupts.clear()
         self.context.interrupts.interrupt(error)
 
     async def close(self, ending: SessionEnding = "orderly") -> None:

@@ -33,7 +33,7 @@ from nodedb.kv.keys import (
     storage_prefix,
 )
 from nodedb.kv.locks.table import ROW_UPDATE
-from nodedb.runtime.errors import DamagedValue, LeaderChanged
+from nodedb.runtime.errors import LeaderChanged, StorageError
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.groups.refusals import outcome_unknown
@@ -110,7 +110,7 @@ class HomeRequests:
         while True:
             try:
                 answer = await self._read_or_void(request, since, process_id)
-            except (SqlError, DamagedValue) as error:
+            except (SqlError, StorageError) as error:
                 if manager.clock.monotonic() > deadline:
                     raise outcome_unknown() from error
                 await manager.pause(pause)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import socket
 import struct
-from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -112,6 +111,22 @@ def test_unread_answers_have_a_limit(
     assert not is_forwarded or small_node.metric(FORWARDED) > before + len(clients)
 
 
+def test_unread_answers_of_blocks_have_a_limit(
+    small_node: NodeProcess, clients: list[RawClient]
+) -> None:
+    """A gateway has room for two of them, and so has their upstream."""
+    clients += [RawClient(small_node.host, small_node.port) for _ in range(2)]
+    for client in clients:
+        client.simple(BLOCK)
+        client._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 1 << 16)
+        client.send(query("SELECT body FROM long"))
+        assert client._socket.recv(1, socket.MSG_PEEK) == b"T"
+    answers = [dict(client.read_to_ready()) for client in clients]
+    outcomes = [("D" in each, each.get("E"), each["Z"]) for each in answers]
+    assert outcomes[0] == (True, None, "T")
+    assert set(outcomes) == {(True, None, "T"), (False, "53200", "E")}
+
+
 def test_rows_in_chunks_have_no_limit(clients: list[RawClient]) -> None:
     rows = clients[0].simple("SELECT repeat('x', 100000) FROM long, generate_series(1, 400)")
     assert sum(tag == "D" for tag, _ in rows) == 400
@@ -134,35 +149,28 @@ def test_unfinished_messages_have_a_limit(clients: list[RawClient]) -> None:
     assert [tag for tag, _ in clients[3].read_to_ready()] == ["T", "D", "C", "Z"]
 
 
-def assert_refused(
-    client: RawClient, messages: list[bytes], way: str, *, is_in_block: bool
-) -> None:
-    # The refusal comes with the header, and a session amid a forwarded block is closed behind it.
-    with suppress(ConnectionError):
-        client.send(*messages)
+def assert_refused(client: RawClient, messages: list[bytes], *, is_in_block: bool) -> None:
+    client.send(*messages)
     while (answer := client.read())[0] == "1":
         pass
     assert answer == ("E", "53200")
-    if not (is_in_block and way == "forwarded"):
-        assert client.read() == ("Z", "E" if is_in_block else "I")
-        client.simple("ROLLBACK")
-        assert client.simple("SELECT 1")[1] == ("D", ("1",))
+    assert client.read() == ("Z", "E" if is_in_block else "I")
+    client.simple("ROLLBACK")
+    assert client.simple("SELECT 1")[1] == ("D", ("1",))
 
 
 @pytest.mark.parametrize("is_in_block", [False, True])
 def test_a_long_parameter_is_refused_with_its_batch(
-    way: str, clients: list[RawClient], *, is_in_block: bool
+    clients: list[RawClient], *, is_in_block: bool
 ) -> None:
     if is_in_block:
         clients[0].simple(BLOCK)
     batch = [parse("SELECT length($1)"), bind("x" * (LIMIT_BYTES + 1_000_000)), execute(), SYNC]
-    assert_refused(clients[0], batch, way, is_in_block=is_in_block)
+    assert_refused(clients[0], batch, is_in_block=is_in_block)
 
 
 @pytest.mark.parametrize("is_in_block", [False, True])
-def test_a_long_copy_message_is_refused(
-    way: str, clients: list[RawClient], *, is_in_block: bool
-) -> None:
+def test_a_long_copy_message_is_refused(clients: list[RawClient], *, is_in_block: bool) -> None:
     client = clients[0]
     if is_in_block:
         client.simple(BLOCK)
@@ -170,5 +178,5 @@ def test_a_long_copy_message_is_refused(
     assert client.read()[0] == "G"
     body = b"2\t" + b"x" * (LIMIT_BYTES + 1_000_000) + b"\n"
     data = [b"d" + struct.pack("!i", len(body) + 4) + body, b"c\0\0\0\x04"]
-    assert_refused(client, data, way, is_in_block=is_in_block)
+    assert_refused(client, data, is_in_block=is_in_block)
     assert clients[1].simple("SELECT count(*) FROM long")[1] == ("D", ("1",))

@@ -67,6 +67,8 @@ class ClientBatch:
 
     relayed_digest: blake2b | None = None
     """Of what the client has got before the batch's end."""
+    is_amid_message = False
+    """The client has got the beginning of a message, and would take an error for its rest."""
 
     def __init__(
         self, text: str, site: ExecutionSite, statements: Sequence[Statement | None] | None

@@ -384,6 +384,8 @@ class HomeForwarder:
                 await self._end(link, outcome)
                 return True
             answer = await self._settle(link, batch, outcome)
+            if not answer:
+                self._take_interrupt(batch)
             elapsed_ms, batch.has_effects = self._ms_since(batch.started_at), link.has_effects
             if not batch.is_first:
                 await self._answer_in_block(batch, answer, link)
@@ -392,6 +394,8 @@ class HomeForwarder:
             return bool(answer)
         except FatalError as ending:
             self._give_up(link)
+            if batch.is_amid_message:
+                raise ConnectionLost("the session has ended amid a message") from ending
             is_said = isinstance(ending.error, StatementCompletionUnknown)
             if not is_said and await self._may_have_committed(batch):
                 raise ended_in_doubt(ending.error) from ending
@@ -410,6 +414,8 @@ class HomeForwarder:
 
     async def _may_have_committed(self, batch: HomeBatch) -> bool:
         """Tell whether the batch amid which the session ends has committed, or still can."""
+        if batch.is_void:
+            return False
         if batch.home_request is None:
             return not batch.is_first and self._news.may_commit(batch)
         try:
@@ -498,6 +504,8 @@ class HomeForwarder:
         self._is_away = False
         if type(refusal) is not f.RefusalHeader or refusal.is_unavailable:
             self._homes.avoid(link.node_id)
+        if batch.is_amid_message:
+            raise ConnectionLost("the upstream was lost amid a message")
         if request is None or (type(refusal) is f.RefusalHeader and not refusal.is_open):
             return b""
         try:
@@ -506,17 +514,27 @@ class HomeForwarder:
             session.block.forwarded_state = "idle"
             raise
         session.seen_timestamp = max(session.seen_timestamp, self._transactions.shown_timestamp())
-        if not answer and isinstance(pending := session.interrupts.pending, QueryCanceled):
-            # Nothing watched for it meanwhile, and a batch that runs again would forget it.
-            batch.cancel = pending
-            session.interrupts.clear()
         return answer
+
+    def _take_interrupt(self, batch: HomeBatch) -> None:
+        """Keep a batch without a record from running again if it has been interrupted.
+
+        Nothing watches for interrupts while a request is settled, or the client's socket is full.
+        """
+        interrupts = self._session.interrupts
+        if isinstance(interrupts.pending, QueryCanceled):
+            batch.cancel = interrupts.pending
+            interrupts.clear()
+        elif batch.is_first and isinstance(interrupts.pending, FatalError | ConnectionLost):
+            batch.is_void = True
+            interrupts.check()
 
     # Either way
 
     def _send(self, link: ForwardingLink, batch: HomeBatch) -> None:
         """Send a batch, as a request if it commits by itself or is the COMMIT of a block."""
         session, changes = self._session, None
+        link.may_refuse_answer = batch.site is not ExecutionSite.EFFECTS
         if batch.is_first:
             batch.block = state.block_state(session)
             if batch.block is not None:
@@ -526,6 +544,7 @@ class HomeForwarder:
                 session.block.forwarded_state = "open"
             if batch.block is not None or len(batch.statements or ()) > 1:
                 self._reading.begin()
+                link.may_refuse_answer = False  # The upstream would go on as if nothing had failed.
             changes = link.sync.export_changes()
             has_effects = batch.site is ExecutionSite.EFFECTS
             is_request = has_effects and batch.block is None and not batch.begins_block
@@ -543,7 +562,6 @@ class HomeForwarder:
         if is_request or (not batch.is_first and home_batches.may_be_commit(batch.text)):
             session.block.may_have_committed = True
         link.batch_number += 1
-        link.may_refuse_answer = batch.site is not ExecutionSite.EFFECTS
         trace = "" if session.trace is None else session.trace.context
         elapsed_ms = self._ms_since(batch.started_at)
         begin = f.BatchBegin(link.batch_number, changes, batch.block, elapsed_ms, None, trace, name)

@@ -35,6 +35,7 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers import message as f
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.prepared_state import keep_parsed
+from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
     from nodedb.pgwire.cycle import QueryCycle
@@ -42,7 +43,6 @@ if TYPE_CHECKING:
     from nodedb.pgwire.forwarding.link import ForwardingLink
     from nodedb.session.session import Session
     from nodedb.txn.home_requests import HomeRequest
-    from sql.errors import QueryCanceled
 
 
 class HomeBatch(ClientBatch):
@@ -59,6 +59,8 @@ class HomeBatch(ClientBatch):
     hint = b""
     """The tenant that an index has named for it."""
     home_request: HomeRequest | None = None
+    is_void = False
+    """It is known to commit nothing, so its request need not be settled again."""
     cancel: QueryCanceled | None = None
     """A cancellation that was passed on."""
 
@@ -91,6 +93,10 @@ def answer_first(
         raise batch.cancel or LeaderChanged()
     if batch.cancel is not None:
         raise batch.cancel
+    is_sole_write = batch.home_request is not None and len(batch.statements or ()) == 1
+    if is_sole_write and 0 < session.settings.statement_timeout_ms <= elapsed_ms:
+        # A short write would commit before its timer could stop it.
+        raise QueryCanceled("canceling statement due to statement timeout")
     run_here(cycle, front, batch, elapsed_ms)
 
 

@@ -84,7 +84,7 @@ class ForwardingLink:
         self.is_relied_on = False
         """The session has advisory locks there, so silence counts between batches."""
         self.may_refuse_answer = True
-        """False while the batch may commit, whatever becomes of its answer."""
+        """True if the batch leaves nothing behind, so an error here may replace its answer."""
         self.on_news: Callable[[f.Header | None, bytes], None] = lambda _header, _data: None
         """Takes the LOG frames, which are no part of an answer."""
         self._owner: LinkOwner | None = owner
@@ -100,6 +100,9 @@ class ForwardingLink:
         self._held = Share(buffers)
         # It was too long for what clients may have this node hold: the rest is dropped.
         self._is_refused = False
+        # Or it could not be refused: the client gets it in parts, and the upstream holds the rest.
+        self._is_passing_parts = False
+        self._is_answering = False
         self._channel = Channel(
             self, forwarding.open(address, session.client, self.sync.export_all(), epoch)
         )
@@ -153,7 +156,7 @@ class ForwardingLink:
     def begin_watch(self) -> None:
         """Await an answer: from now on silence is suspicious."""
         self._silent_count = 0
-        self._has_heard = self._is_watched = True
+        self._has_heard = self._is_watched = self._is_answering = True
         if self._timer is None:
             self._timer = self._timers.later(PING_SECONDS, self._look)
 
@@ -222,31 +225,47 @@ class ForwardingLink:
             return
         elif self._is_refused and frame.kind in (f.DATA, f.END):
             if frame.kind == f.END:
-                self._is_refused = False
+                self._is_refused = self._is_answering = False
                 self.inbox.append(frame._replace(data=b""))
         else:
             if self._parts:
                 frame = frame._replace(data=b"".join((*self._parts, frame.data)))
                 self._parts.clear()
                 self._held.release()
+            self._is_passing_parts = False
+            if frame.kind == f.END:
+                self._is_answering = False
             self.inbox.append(frame)
         self._tell()
 
     def _hold(self, part: bytes) -> None:
-        """Buffer the start of an answer, or fail the statement here if the answer is too long."""
-        try:
-            (self._held.take if self.may_refuse_answer else self._held.note)(len(part))
-        except SqlError as error:
-            self._parts.clear()
-            self._held.release()
-            self._is_refused = True
-            answer = bytearray()
-            backend.error_response(answer, error_fields(error))
-            self.inbox.append(Frame(f.DATA, None, bytes(answer)))
-            self.send(f.CANCEL, f.Cancel(error.message))
-            self._tell()
-            return
+        """Buffer the start of an answer. Without room, fail the statement or pass the parts on."""
         self._parts.append(part)
+        if not self._is_passing_parts:
+            try:
+                (self._held.take if self._is_answering else self._held.note)(len(part))
+            except SqlError as error:
+                if self.may_refuse_answer:
+                    self._refuse(error)
+                    return
+                self._is_passing_parts = True
+            else:
+                return
+        # In one piece, because the client buffers count only the write that fills the socket.
+        self.inbox.append(Frame(f.PART, None, b"".join(self._parts)))
+        self._parts.clear()
+        self._held.release()
+        self._tell()
+
+    def _refuse(self, error: SqlError) -> None:
+        self._parts.clear()
+        self._held.release()
+        self._is_refused = True
+        answer = bytearray()
+        backend.error_response(answer, error_fields(error))
+        self.inbox.append(Frame(f.DATA, None, bytes(answer)))
+        self.send(f.CANCEL, f.Cancel(error.message))
+        self._tell()
 
     def on_finished(self) -> None:
         """Note that the forwarded session has ended."""

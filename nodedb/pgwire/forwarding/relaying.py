@@ -33,6 +33,7 @@ async def pass_on(wire: ClientWire, link: ForwardingLink, batch: ClientBatch) ->
     while link.inbox:
         kind, header, data = link.inbox.popleft()
         batch.relayed_bytes += len(data)
+        batch.is_amid_message = kind == f.PART
         wire.out += data
         if header is not None:
             return header

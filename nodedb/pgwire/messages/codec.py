@@ -20,6 +20,7 @@ from typing import Any, Final
 
 from nodedb.pgwire.messages import message as m
 from nodedb.pgwire.messages.errors import FatalError, framing_lost
+from nodedb.pgwire.messages.stand_ins import refusal_in, stand_in
 from sql.errors import ProgramLimitExceeded, ProtocolViolation, SqlError
 from sql.functions.texts.long_text import AT_ONCE_LENGTH
 from sql.types.encodings.encoding import Encoding
@@ -310,6 +311,7 @@ class FrontendDecoder:
 
     __slots__ = (
         "_coming",
+        "_coming_start",
         "_data",
         "_decoders",
         "_kept",
@@ -317,8 +319,8 @@ class FrontendDecoder:
         "_mark",
         "_offset",
         "_peeked",
-        "_refusal",
         "_wanted",
+        "is_refusing",
         "last_tag",
         "message_bytes_max",
     )
@@ -334,14 +336,16 @@ class FrontendDecoder:
         # the whole is had without another copy.
         self._coming: BytesIO | None = None
         self._wanted = 0
+        # Where it begins in _coming, which may have whole messages before it.
+        self._coming_start = 0
         self.last_tag = 0
         # Where the batch began that is to be had again, in _data; what of it came before _data.
         self._mark = -1
         self._peeked = 0
         self._kept: list[bytes] = []
         self._kept_bytes = 0
-        # What the message that is coming ends in; its bytes are not kept.
-        self._refusal: SqlError | None = None
+        # The message that is coming is refused; its bytes are not kept.
+        self.is_refusing = False
 
     def use(self, encoding: Encoding | None) -> None:
         """Decode the text of the following messages in this encoding; None means UTF-8."""
@@ -353,12 +357,13 @@ class FrontendDecoder:
             self._keep()
         if self._coming is not None:
             self._wanted -= len(data)
-            if self._refusal is None:
+            if not self.is_refusing:
                 self._coming.write(data)
             elif self._wanted < 0:
                 self._coming.write(data[self._wanted :])  # What follows the message.
             if self._wanted <= 0:
                 self._data, self._coming = self._coming.getvalue(), None
+                self.is_refusing = False
         elif self._offset == len(self._data):
             self._data = data
             self._offset = 0
@@ -387,25 +392,13 @@ class FrontendDecoder:
         """Tell whether every byte fed was part of a message returned."""
         return self._offset == len(self._data) and self._coming is None
 
-    @property
-    def is_refusing(self) -> bool:
-        """True while the message that is coming, or has just come, is a refused one."""
-        return self._refusal is not None
-
     def refuse(self, error: SqlError) -> None:
-        """Discard the message that is arriving, and the rest of it; it will raise the error."""
+        """Replace the message that is arriving with a stand-in, which will raise the error."""
         assert self._coming is not None, "no message is coming"
-        assert self._refusal is None
-        self._refusal = error
-        self.last_tag = self._coming.getbuffer()[0]
-        self._coming = BytesIO()
-
-    def take_refusal(self) -> SqlError | None:
-        """Return the error of a refused message, once, when all of it has come."""
-        if self._refusal is None or self._coming is not None:
-            return None
-        error, self._refusal = self._refusal, None
-        return error
+        assert not self.is_refusing
+        self.is_refusing = True
+        head = bytes(self._coming.getbuffer()[: self._coming_start + 1])
+        self._collect(head[:-1] + stand_in(head[-1], error))
 
     # Whole batches, for the forwarder.
 
@@ -491,16 +484,22 @@ class FrontendDecoder:
         while start + _HEADER_BYTES <= len(data):
             tag, length = _header(data, start)
             self._check_header(tag, length)
-            start += 1 + length
-            if start > len(data):
-                self._start_collecting(data, self._offset, start)
+            end = start + 1 + length
+            if end > len(data):
+                before = start - self._offset
+                self._start_collecting(data, self._offset, end)
+                self._coming_start = before
                 return
+            start = end
 
     def unread(self, messages: bytes) -> None:
         """Put back messages that were taken, to be taken again."""
         begun = b"" if self._coming is None else self._coming.getvalue()
-        self._data = b"".join((messages, self._data[self._offset :], begun))
-        self._coming = None
+        if self.is_refusing:
+            self._collect(messages + begun)
+        else:
+            self._data = b"".join((messages, self._data[self._offset :], begun))
+            self._coming = None
         self._offset = 0
         self._mark = -1
 
@@ -524,7 +523,8 @@ class FrontendDecoder:
         """Return the next complete message, or None when more bytes are needed.
 
         Raises FatalError (08P01, 54000): unknown tag, bad length. Raises ProtocolViolation
-        (08P01), CharacterNotInRepertoire (22021): bad body; usable afterwards.
+        (08P01), CharacterNotInRepertoire (22021): bad body; usable afterwards. The same goes for
+        the error of a refused message (53200, 54000).
         """
         data = self._data
         start = self._offset
@@ -542,7 +542,12 @@ class FrontendDecoder:
                     self._data, self._offset = data[end:], 0  # Not kept while its statement runs.
                 if length > AT_ONCE_LENGTH and self._decoders[tag] is _decode_bind:
                     return _decode_long_bind(data, body, end)
-            return self._decoders[tag](data, body, end)
+            try:
+                return self._decoders[tag](data, body, end)
+            except ProtocolViolation:
+                if (refusal := refusal_in(data[body:end])) is None:
+                    raise
+                raise refusal from None
         self._check_header(tag, length)
         self._start_collecting(data, start, end)
         return None
@@ -589,15 +594,11 @@ class FrontendDecoder:
         if length > self.message_bytes_max and not is_skipped:
             raise FatalError(self._too_long(length))
 
-    def check_coming(self, *, is_awaited: bool) -> None:
-        """Raise ProgramLimitExceeded (54000) if the message that is coming is too long.
-
-        Only a session that awaits the message survives its refusal, so a busy one gets some time.
-        """
+    def check_coming(self) -> None:
+        """Raise ProgramLimitExceeded (54000) if the message that is coming is too long."""
         assert self._coming is not None, "no message is coming"
-        length = self._coming.tell() + self._wanted - 1
-        is_due = is_awaited or self._coming.tell() > self.message_bytes_max // 2
-        if length > self.message_bytes_max and is_due:
+        length = self._coming.tell() - self._coming_start + self._wanted - 1
+        if length > self.message_bytes_max:
             raise self._too_long(length)
 
     def _too_long(self, length: int) -> SqlError:
@@ -611,7 +612,11 @@ class FrontendDecoder:
             self._kept_bytes += start - self._mark
             self._mark = 0
         self._wanted = end - len(data)
-        self._coming = BytesIO()
-        self._coming.write(data[start:])
+        self._coming_start = 0
+        self._collect(data[start:])
         self._data = b""
         self._offset = 0
+
+    def _collect(self, beginning: bytes) -> None:
+        self._coming = BytesIO()
+        self._coming.write(beginning)

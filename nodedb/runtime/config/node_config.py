@@ -205,7 +205,7 @@ class NodeConfig:
         256 * 1024 * 1024,
         "what the node holds for all clients together (256 MiB): large values that they do not "
         "read, and long messages of which not all has come. Beyond it a statement gets 53200. "
-        "Besides, each connection may have some 300 kB",
+        "Besides, each connection may have some 300 kB, or 2 MB while another node answers it",
     )
     wal_segment_bytes: int = _setting(
         64 * 1024 * 1024, "size of a log segment (64 MiB); at least 1 MiB"

@@ -4,6 +4,7 @@ A chunk is one frame: ``kind:1 | header_bytes:uint32 | header | data``; the head
 and empty for most kinds, the data are messages of PostgreSQL's protocol as they stand. What does
 not fit into a frame comes in several: DATA behind a BATCH, PART before all others. Behind anything
 but a PART the messages are whole, so the client may be told that the forwarded session is lost.
+A gateway therefore keeps the PARTs back if it has room for them.
 
 From the gateway::
 

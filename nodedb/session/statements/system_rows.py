@@ -54,6 +54,7 @@ async def cluster_rows(session: SessionContext, view: str) -> Sequence[Row]:
 
 def _settings(session: SessionContext) -> list[Row]:
     result: list[Row] = []
+    socket = session.settings.client_socket
     for variable in session.settings.listed():
         if not may_examine(session, variable.name):
             continue
@@ -63,7 +64,7 @@ def _settings(session: SessionContext) -> list[Row]:
         result.append(
             (
                 variable.name,
-                value,
+                (socket and socket.shown(variable.name)) or value,
                 variable.unit or None,
                 variable.category,
                 variable.description,

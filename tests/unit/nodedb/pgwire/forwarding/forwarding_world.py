@@ -29,6 +29,7 @@ from tests.lib.memory_member import GROUPS, RAFT, MemoryMember, first_command
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from nodedb.pgwire.client_socket import ClientSocket
     from nodedb.pgwire.forwarded_session import ForwardedSession
     from sql.errors import SqlError
 
@@ -38,6 +39,8 @@ COPY_DONE = b"c\0\0\0\x04"
 NODE_IDS = 1, 2, 3
 MOMENT_SECONDS = 0.01
 """Enough for an idle cluster to renew its leases."""
+SOCKET_BYTES = 256 * 1024
+"""A socket is full with more unread bytes than this."""
 
 
 class Server(MemoryMember):
@@ -47,7 +50,7 @@ class Server(MemoryMember):
         super().__init__(network, node_id, NODE_IDS, {"nodedb.replica_reads": "off"})
         self.manager.sessions.front_end = self
         self.clients: dict[int, Client] = {}
-        self.client_options: dict[int, tuple[int, dict[str, int]]] = {}
+        self.client_sockets: dict[int, ClientSocket] = {}
         self._may_renew: Waiter[None] = Waiter()
         self._may_renew.set_result(None)
         self._take_lease, self.liveness._take_lease = self.liveness._take_lease, self._renew
@@ -102,10 +105,12 @@ class Server(MemoryMember):
     def set_client_options(
         self, process_id: int, check_interval_ms: int, tcp_options: dict[str, int]
     ) -> None:
-        self.client_options[process_id] = check_interval_ms, tcp_options
+        if process_id in self.client_sockets:
+            self.client_sockets[process_id].set_options(tcp_options)
 
     def tcp_option(self, process_id: int, name: str) -> str | None:
-        return None
+        found = self.client_sockets.get(process_id)
+        return None if found is None else found.option(name)
 
 
 class World:
@@ -191,15 +196,20 @@ class World:
 class Client:
     """One connection; see the module for its answers."""
 
-    def __init__(self, world: World, server: Server, parameters: dict[str, str]) -> None:
+    def __init__(
+        self, world: World, server: Server, parameters: dict[str, str], peer: str = "192.0.2.1:4711"
+    ) -> None:
         self.world = world
         self.server = server
         self.is_closed = False
+        self.unread = bytearray()
+        self._is_reading = True
+        self._is_full = False
         self._written: list[bytes] = []
         self._buffer = b""
         door = Door(
             factory=server.manager,
-            peer="192.0.2.1:4711",
+            peer=peer,
             server_address="192.0.2.2",
             is_trusted=True,
             nonce="nonce",
@@ -267,6 +277,17 @@ class Client:
         self.world.wait_for(has_ended, seconds)
         return answers
 
+    def stop_reading(self) -> None:
+        """Leave the answers in the node's buffer for the socket, as ``unread``."""
+        self._is_reading = False
+
+    def read_on(self) -> None:
+        self._is_reading, self._is_full = True, False
+        self._written.append(bytes(self.unread))
+        self.unread.clear()
+        self.connection.wire.backpressure.socket_drained()
+        self.world.advance(MOMENT_SECONDS)
+
     def leave(self) -> None:
         """Vanish."""
         self.connection.lost()
@@ -287,7 +308,13 @@ class Client:
     # nodedb.pgwire.io.ConnectionIo
 
     def write(self, data: bytes) -> None:
-        self._written.append(data)
+        if self._is_reading:
+            self._written.append(data)
+            return
+        self.unread += data
+        if len(self.unread) > SOCKET_BYTES and not self._is_full:  # asyncio tells that once.
+            self._is_full = True
+            self.connection.wire.backpressure.socket_full(len(self.unread))
 
     def pause_input(self) -> None:
         """Nothing: what is sent is sent."""

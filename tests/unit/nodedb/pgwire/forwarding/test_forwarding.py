@@ -336,15 +336,14 @@ def test_copy_out(either: Client) -> None:
 @pytest.mark.slow
 def test_a_large_result_waits_for_its_client(world: World, client: Client) -> None:
     world.client(1).run("INSERT INTO t SELECT n, repeat('w', 1000) FROM generate_series(3, 5000) n")
-    client.connection.wire.backpressure.socket_full()
+    client.stop_reading()
     client.connection.receive(query("SELECT * FROM t"))
     world.advance(1)
-    taken = sum(map(len, client._written))
-    assert taken < 1 << 20
+    assert 0 < len(client.unread) < 1 << 20
     upstream = world.upstream.manager.sessions.forwarded[client.process_id]
     assert upstream.is_running
     world.advance(10)  # A client that does not read is no dead leader.
-    client.connection.wire.backpressure.socket_drained()
+    client.read_on()
     world.advance(1)
     answers = client.take()
     assert len([a for a in answers if a[0] == "D"]) == 5000
@@ -501,7 +500,7 @@ def test_activity_shows_each_client_once(world: World, client: Client) -> None:
 
 
 @pytest.mark.parametrize("node", [1, 2], ids=["at the leader", "forwarded"])
-def test_a_long_answer_of_the_fast_path_needs_room_at_the_clients_node(
+def test_a_long_answer_of_the_fast_path_needs_room_where_it_is_made(
     world: World, node: int
 ) -> None:
     client, text = world.client(node), "z" * 1500
@@ -517,7 +516,6 @@ def test_a_long_answer_of_the_fast_path_needs_room_at_the_clients_node(
         read("1")
     leaders_buffers = world.upstream.settings.buffers
     leaders_buffers.bytes_max = 1000
-    if node == 1:
-        assert read("3")[-2:] == ["E ERROR 53200 out of memory", "Z I"]
-        leaders_buffers.bytes_max = 1 << 20
+    assert read("3")[-2:] == ["E ERROR 53200 out of memory", "Z I"]
+    leaders_buffers.bytes_max = 1 << 20
     assert read("3") == ["2", f"D {','.join([text] * 200)}", "C SELECT 1", "Z I"]

@@ -1,7 +1,7 @@
 """A forwarded write that is interrupted at its gateway is never called a failure if it commits."""
 
 import pytest
-from forwarding_world import Client, World
+from forwarding_world import SYNC, Client, World, bind, execute, parse, query
 
 from sql.errors import AdminShutdown
 
@@ -81,3 +81,82 @@ def test_a_write_that_waits_for_the_next_leader(world, client, interrupt, fate, 
     world.elect(3)
     has_committed = fate in ("unknown", "committed")
     assert world.client(3).rows("SELECT a FROM t") == ["3"] * has_committed
+
+
+def unanswered(world: World, client: Client, fate: str, *messages: bytes) -> None:
+    """Send a request, and lose the upstream before or after its commit."""
+    if fate == "voided":
+        world.upstream.freeze()
+    else:
+        world.upstream.mute()
+    assert client.send(*messages) == []
+    world.lose(1)
+
+
+@pytest.mark.parametrize("next_leader", [2, 3])
+@pytest.mark.parametrize(
+    ("interrupt", "fate", "outcome"),
+    [
+        (terminate, "voided", ["E ERROR 40001", "E FATAL 57P01"]),
+        (cancel, "voided", ["E ERROR 57014"]),
+        (terminate, "committed", ["C COMMIT", "E FATAL 57P01"]),
+        (cancel, "committed", ["C COMMIT"]),
+    ],
+)
+def test_a_commit_that_waits_for_the_next_leader(
+    world, client, interrupt, fate, outcome, next_leader
+) -> None:
+    client.forward(f"BEGIN; {WRITE}")
+    unanswered(world, client, fate, query("COMMIT"))
+    interrupt(client)
+    world.elect(next_leader)
+    assert outcome_of(client) == outcome
+    assert world.client(3).rows("SELECT a FROM t WHERE a = 3") == ["3"] * (fate == "committed")
+
+
+@pytest.mark.parametrize("next_leader", [2, 3])
+@pytest.mark.parametrize("interrupt", [terminate, Client.leave])
+def test_a_warm_write_does_not_run_again_for_an_ended_session(
+    world, client, interrupt, next_leader
+) -> None:
+    client.send(parse("UPDATE t SET b = $1 WHERE a = 1", "w"), SYNC)
+    for _ in range(4):
+        client.forward(bind("warm", statement="w"), execute(), SYNC)
+    unanswered(world, client, "voided", bind("late", statement="w"), execute(), SYNC)
+    interrupt(client)
+    world.elect(next_leader)
+    world.wait_for(lambda: client.is_closed)
+    assert world.client(3).rows("SELECT b FROM t WHERE a = 1") == ["warm"]
+
+
+def test_a_cancellation_does_not_hide_a_termination(world, client) -> None:
+    client.forward("DELETE FROM t")
+    unanswered(world, client, "voided", query(WRITE), query(f"BEGIN; {WRITE}"))
+    cancel(client)
+    terminate(client)
+    world.elect(3)
+    assert outcome_of(client) == ["E FATAL 57P01"]
+
+
+@pytest.mark.parametrize("before", ["", "BEGIN"])
+def test_a_cancellation_that_meets_the_loss_of_the_upstream(world, client, before) -> None:
+    """It comes while the gateway waits for the client's socket, and so watches for nothing."""
+    client.run(before)
+    client.stop_reading()
+    client.run("SELECT repeat('x', 1000) FROM t, generate_series(1, 1500)")
+    assert client.upstream_session.is_in_batch
+    cancel(client)
+    world.lose(1)
+    world.elect(3)
+    client.read_on()
+    assert outcome_of(client) == ["E ERROR 57014"]
+
+
+def test_a_write_whose_time_has_run_out_does_not_run_again(world, client) -> None:
+    client.forward("DELETE FROM t")
+    client.run("SET statement_timeout = 200")
+    unanswered(world, client, "voided", query(WRITE))
+    world.advance(1)
+    world.elect(2)
+    assert outcome_of(client) == ["E ERROR 57014"]
+    assert world.client(3).rows("SELECT a FROM t") == []

@@ -6,7 +6,7 @@ import pytest
 from forwarding_world import SYNC, Client, World, bind, execute, message, parse, query
 
 from nodedb.kv.keys import HOME_REQUEST_STORAGE_ID, storage_prefix
-from nodedb.runtime.errors import DamagedValue
+from nodedb.runtime.errors import DamagedValue, StoreCorrupted
 from nodedb.txn import home_requests
 from nodedb.txn.home_requests import HomeRequests
 from tests.lib.memory_engine import MemorySpace
@@ -290,3 +290,11 @@ def test_a_damaged_record_leaves_the_outcome_unknown(world, client, monkeypatch,
     world.elect(next_leader)
     assert client.answers() == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
     assert client.rows("SELECT b FROM t WHERE a = 1") == ["x!"]
+
+
+def test_a_failing_store_leaves_the_outcome_unknown(world, client, monkeypatch):
+    async def failing(*_arguments):
+        raise StoreCorrupted("a page is damaged")
+
+    monkeypatch.setattr(HomeRequests, "_read_or_void", failing)
+    assert lose_behind(world, client, query(APPEND)) == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
