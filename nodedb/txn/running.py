@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.runtime.clock import Clock
     from nodedb.runtime.memory import NodeMemory
+    from nodedb.runtime.scheduling.scheduler import FairScheduler
     from nodedb.runtime.timers import Timers
     from nodedb.storage.spill.space import SpillSpace
     from nodedb.txn.buffer.moves import Moves
@@ -71,6 +72,7 @@ class RunningTransactions(Protocol):
     outcome_of: Callable[[int], str]
     recent_writes: RecentWrites
     replicator: Replicator
+    scheduler: FairScheduler
     spill: SpillSpace
     table_locks: TableLocks
     timers: Timers

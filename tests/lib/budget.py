@@ -1,5 +1,6 @@
 """The pytest plugin behind ``--budget``: no test begins after so many seconds.
 
+A test with a longer time limit than the default has to begin earlier by the difference.
 A test marked ``every_run`` runs all the same, unless it is slow. The summary counts the others as "unreached".
 """
 
@@ -14,7 +15,6 @@ from tests.lib.choosing import is_required
 UNREACHED = "the budget of time is spent"
 _FILE_SHARE = 1 / 5
 """In a run of many files, the part of the budget after which one begins no further slow test."""
-_TIME_LIMIT = pytest.StashKey[float]()
 
 
 def is_unreached(report: pytest.TestReport | pytest.CollectReport) -> bool:
@@ -37,14 +37,8 @@ class Budget:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Iterator[None]:
-        """Shorten a long test's time limit, but not below the default, within which a hang fails."""
         began = time.monotonic()
         self._end = self._end or began + self._seconds
-        allowed = max(min(self._end - began, self._seconds_of_a_file), self._default_timeout)
-        own = item.get_closest_marker("timeout")
-        if own and own.args[0] > allowed and not is_required(item):
-            item.add_marker(pytest.mark.timeout(allowed), append=False)
-            item.stash[_TIME_LIMIT] = began + allowed
         try:
             return (yield)
         finally:
@@ -53,28 +47,14 @@ class Budget:
     @pytest.hookimpl(tryfirst=True)
     def pytest_runtest_setup(self, item: pytest.Item) -> None:
         has_had_its_share = self._spent[item.path] > self._seconds_of_a_file
-        is_late = time.monotonic() > self._end
+        own = item.get_closest_marker("timeout")
+        overtime = max(own.args[0] - self._default_timeout, 0) if own else 0
+        is_late = time.monotonic() + overtime > self._end
         if is_required(item):
             return
         if is_late or (has_had_its_share and item.get_closest_marker("slow")):
             pytest.skip(UNREACHED)
 
-    @pytest.hookimpl(wrapper=True, tryfirst=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Iterator[None]:
-        """A test that only the shortened limit has stopped has not failed."""
-        report = yield
-        if report.failed and time.monotonic() >= item.stash.get(_TIME_LIMIT, float("inf")):
-            report.outcome = "skipped"
-            report.longrepr = str(item.path), 0, f"{UNREACHED}: it was stopped"
-        return report
-
     @pytest.hookimpl(tryfirst=True)
     def pytest_report_teststatus(self, report: pytest.TestReport) -> tuple[str, str, str] | None:
-        if not is_unreached(report):
-            return None
-        is_stopped = report.longrepr[2].endswith("stopped")
-        return ("stopped", "~", "STOPPED") if is_stopped else ("unreached", "", "")
-
-    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        for report in terminalreporter.stats.get("stopped", ()):
-            terminalreporter.line(f"STOPPED before its own time limit: {report.nodeid}")
+        return ("unreached", "", "") if is_unreached(report) else None

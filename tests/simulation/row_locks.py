@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 from nodedb.kv.group import DataGroup
 from nodedb.kv.keys import index_prefix
 from nodedb.kv.leader.group_leader import GroupLeader
-from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
+from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.kv.locks.table import ROW_MODES, ROW_UPDATE, LockTable
 from nodedb.kv.requests import request as r
 from nodedb.runtime.waiter import Interrupts, Waiter
@@ -33,6 +33,7 @@ from nodedb.txn.participants import Level, Participants
 from nodedb.txn.rows.cursors.leader_locks import LeaderLocks
 from nodedb.txn.transaction import Transaction
 from sql.errors import LockNotAvailable, QueryCanceled, SqlError
+from tests.lib.leader_hosts import bare_host
 from tests.lib.memory_engine import MemoryEngine
 from tests.lib.raft_checks import Violation
 from tests.lib.supervision import StrictSupervisor
@@ -62,16 +63,18 @@ class LockingProcess:
         core = SimpleNamespace(term=self.epoch, is_leader=True, is_quiescent=False, may_serve=bool)
         self.replicas = {node_id: SimpleNamespace(core=core, is_installing=False)}
         newest, group = NewestTimestamp(), DataGroup(node_id, MemoryEngine())
-        self.leader = GroupLeader(group, LeaderHost(own, own, newest, self._allocate, self._ask))
+        self.lock_waits = LockWaits(LockTable(), own, own)
+        host = bare_host(
+            own, own, newest, self._allocate, self._ask, on_wait=self.lock_waits.note_wait
+        )
+        self.leader = GroupLeader(group, host)
         self.coordinator = Coordinator(self._ask, self._allocate, newest, own, self.now)
         self.local = LocalGroups(newest, closed=lambda _: 0)
         self.local.leaders[node_id] = own.leader
         self.routing = SimpleNamespace(group_at=int, group_of_each=lambda _keys, vshards: vshards)
         self.running = self
-        self.lock_waits = LockWaits(LockTable(), own, own)
         self.deadlocks = Deadlocks(self.lock_waits, self.transactions.copy, self.local.leaders, own)
         self.lock_waits.join(self.deadlocks)
-        self.leader.lock_grants.on_wait = self.lock_waits.note_wait
         self.later(0, self._tick)
         for _ in range(2):
             in_background(self, "client", self._client(next(world.numbers)))

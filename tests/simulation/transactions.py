@@ -25,7 +25,7 @@ from cluster.metadata.command import TimestampWindow, decode_command
 from cluster.transport.api import TransportError
 from nodedb.kv.group import DataGroup
 from nodedb.kv.leader.group_leader import GroupLeader
-from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
+from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.kv.leader.state import OVERDUE_SECONDS
 from nodedb.kv.locks.table import CONFLICTS
 from nodedb.kv.log_commands import (
@@ -44,6 +44,7 @@ from nodedb.runtime.waiter import Runner
 from nodedb.txn.participants import Level
 from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps, TimestampBatch
 from tests.lib.digests import replica_digest
+from tests.lib.leader_hosts import bare_host
 from tests.lib.raft_checks import Violation
 from tests.simulation.calls import answer_plainly, raise_bugs
 from tests.simulation.commit_kinds import MixingCoordinator
@@ -319,7 +320,7 @@ class TransactionWorld(World):
         return OracleHost(node.replicator, lambda: state.window, node, node)
 
     def make_leaseholder(self, node: TransactionMember, group_id: int) -> GroupLeader:
-        host = LeaderHost(node.replicator, node, node.newest, node.allocate, node.ask)
+        host = bare_host(node.replicator, node, node.newest, node.allocate, node.ask)
         leaseholder = GroupLeader(node.machines[group_id], host)
         leaseholder.state.overdue_seconds = self.overdue_seconds
         return leaseholder

@@ -57,22 +57,15 @@ def test_one_file_does_not_get_all_the_time(tmp_path: Path) -> None:
     assert "7 passed, 7 unreached" in run(tmp_path, sweep, *["def test_one(): pass"] * 5)[1]
 
 
-@pytest.mark.parametrize(
-    ("own_limit", "seconds", "status"), [(900, 181, 0), (900, 179, 1), (180, 181, 1)]
-)
-def test_a_failure_is_excused_only_by_a_shortened_limit(
-    tmp_path: Path, own_limit: int, seconds: int, status: int
-) -> None:
-    found, said = run(
+@pytest.mark.parametrize(("own_limit", "outcome"), [(281, "1 unreached"), (279, "1 failed")])
+def test_a_long_test_begins_only_if_it_has_its_time(tmp_path: Path, own_limit, outcome) -> None:
+    _, said = run(
         tmp_path,
         "def test_first(): pass\n"
         f"@pytest.mark.timeout({own_limit})\n"
-        "def test_long(request):\n"
-        f"    clock.now += {seconds}\n"
-        "    pytest.fail(f\"limit {request.node.get_closest_marker('timeout').args[0]}\")\n",
+        f"def test_long(): clock.now += {own_limit}; pytest.fail('timeout')\n",
     )
-    assert found == status
-    assert ("limit 180" if status else "STOPPED before its own time limit: test_0.py") in said
+    assert outcome in said
 
 
 @pytest.mark.parametrize(

@@ -8,14 +8,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from nodedb.storage.spill.space import IN_MEMORY, SpillSpace
-
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from nodedb.kv.leader.read_jobs import ReadJobs
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.kv.requests import request as r
     from nodedb.runtime.timers import Timers
+    from nodedb.storage.spill.space import SpillSpace
 
 
 class NewestTimestamp:
@@ -44,4 +44,12 @@ class LeaderHost(NamedTuple):
     """Asks the oracle for a fresh timestamp. Returns the same object until that request is sent."""
     ask: Callable[[int, r.Request], Awaitable[r.Answer]]
     """Sends a request to the leader of another group, at most once."""
-    spill: SpillSpace = IN_MEMORY
+    has_ended: Callable[[int], bool]
+    """Tells whether this process has applied the end of an epoch (rule 73)."""
+    on_wait: Callable[[], None]
+    """Called whenever a transaction joins the queue for a row."""
+    begin_journal: Callable[[], bool]
+    """Has a new group's journal switched on, and tells whether it may serve (rule 190)."""
+    read_jobs: ReadJobs
+    """All leaders of the process share it."""
+    spill: SpillSpace

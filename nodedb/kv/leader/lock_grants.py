@@ -36,7 +36,7 @@ from nodedb.kv.requests.request_locks import (
 )
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Sequence
 
     from nodedb.kv.leader.holders import Holder
     from nodedb.kv.leader.moves import VshardMoves
@@ -58,8 +58,6 @@ class LockGrants:
         self._now = state.now
         self._moves = moves
         self._recovery = recovery
-        self.on_wait: Callable[[], None] = lambda: None
-        """Called whenever a transaction joins a queue."""
         self.handlers: Handlers = {
             TakeLocks: self._take,
             TakeLostLock: self._take,
@@ -235,7 +233,7 @@ class LockGrants:
             holder.wait_number = request.number
             holder.wait_version = self._version(request, key)[0]
             if not holders.take_numbered(holder, key, request.mode):
-                holders.locks.on_wait = self.on_wait
+                holders.locks.on_wait = self._state.on_wait
                 holders.join_line(holder, key, request.mode)
         if holder.waiting is not None:
             await holders.turn_of(holder, request.wait_ms / 1000)

@@ -93,7 +93,7 @@ class LockHandOver:
         holders = self._state.holders
         is_adopted = self._handed.seal is not None and self._is_next_term()
         if is_adopted:
-            holders.locks.on_wait = self._grants.on_wait
+            holders.locks.on_wait = self._state.on_wait
             try:
                 unpack(self._handed, holders)
                 _free_ended(self._state)

@@ -19,7 +19,6 @@ from msgspec.structs import replace
 from nodedb.kv.leader.holders import SILENCE_SECONDS, Holder, Holders
 from nodedb.kv.leader.pending import Pending
 from nodedb.kv.leader.pending_table import PendingTable
-from nodedb.kv.leader.read_jobs import ReadJobs
 from nodedb.kv.lock_parcels import KeyDepartures
 from nodedb.kv.locks.table import ROW_UPDATE, LockTable
 from nodedb.kv.log_commands import (
@@ -35,10 +34,8 @@ from nodedb.kv.recent_writes import ReadSet
 from nodedb.kv.requests import request as r
 from nodedb.kv.vshards.vshard_fences import TABLE_KEYS
 from nodedb.runtime.errors import LeaderChanged
-from nodedb.runtime.scheduling.scheduler import FairScheduler
 from nodedb.runtime.supervised import run_once
 from nodedb.runtime.waiter import Waiter
-from sql.catalog.snapshot import CatalogSnapshot
 from sql.errors import (
     ConfigurationLimitExceeded,
     DiskFull,
@@ -86,7 +83,12 @@ class LeaderState:
         self.group = group
         self.records = group.records
         self.fences = group.records.vshard_fences
-        self.replicator, self.timers, self.newest, self.allocate, self.ask, self._spill = host
+        self.replicator = host.replicator
+        self.timers = host.timers
+        self.newest = host.newest
+        self.allocate = host.allocate
+        self.ask = host.ask
+        self._spill = host.spill
         self.replica = host.replicator.replicas[group.group_id]
         self.core = self.replica.core
         self.now = host.replicator.now
@@ -105,12 +107,10 @@ class LeaderState:
         """Fills a new term's holders if the last term has handed them over, and tells if so."""
         group.handed.space, group.handed.run_later = host.spill, self.locks.run_later
         self.overdue_seconds = OVERDUE_SECONDS
-        self.has_ended: Callable[[int], bool] = lambda _: False
-        """Tells whether this process has applied the end of an epoch (rule 73)."""
-        self.begin_journal: Callable[[], bool] = lambda: True
-        """Has a new group's journal switched on, and tells whether it may serve (rule 190)."""
-        self.read_jobs = ReadJobs(FairScheduler(host.timers, self.now), CatalogSnapshot)
-        """A node puts the one here that all its leaders share."""
+        self.has_ended = host.has_ended
+        self.on_wait = host.on_wait
+        self.begin_journal = host.begin_journal
+        self.read_jobs = host.read_jobs
         self.read_accounts: dict[int, Interrupts] = {}
         """What counts the reads from disk of each request that is being answered, by its id."""
         self.on_begin: list[Callable[[], None]] = []

@@ -19,22 +19,28 @@ from nodedb.server.member.groups.group_calls import GroupCalls
 from nodedb.server.member.groups.group_timestamps import GroupTimestamps
 from nodedb.server.member.groups.local_replicas import LocalReplicas, StoredGroups
 from nodedb.server.member.groups.moving import VshardMover
+from nodedb.server.member.groups.siblings import Siblings
 from nodedb.server.member.transactions.key_change_calls import KeyChangeCalls
 from nodedb.server.member.transactions.room_calls import RoomCalls
 from nodedb.server.member.transactions.transaction_heartbeats import TransactionHeartbeats
 from nodedb.server.member.transactions.wait_calls import WaitCalls
+from nodedb.txn.commit.ordered_changes import OrderedChanges
 from nodedb.txn.coordination.kinds import distributed_coordination
 from nodedb.txn.groups.coordinator import Coordinator
+from nodedb.txn.groups.key_changes import KeyChanges
 from nodedb.txn.groups.local_groups import LocalGroups
 from nodedb.txn.groups.routing import Routing
 from nodedb.txn.sharding.router import Router
+from nodedb.txn.snapshots.readers import GroupReaders
+from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Awaitable, Callable
 
     from nodedb.kv.group import DataGroup
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.runtime.timers import Timers
+    from nodedb.runtime.waiter import Interrupts
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager
 
@@ -65,26 +71,47 @@ class DataGroups:
         self._replicator = transactions.replicator
         self._timers = timers
         self._is_routing = False
+        self._stored = stored
         self._newest = NewestTimestamp()
         local = LocalGroups(self._newest, closed, transactions.group.cold.pages)
         self.leaseholders = local.leaders
         own = member, transactions, metadata
-        self.decided = DecidedChanges(*own)
-        self.calls = GroupCalls(member, transactions, local, self.decided)
-        self.timestamps = GroupTimestamps(*own, self.calls.requests, stored)
+        self.calls = GroupCalls(member, transactions, local)
+        self.timestamps = GroupTimestamps(*own, self.calls.requests)
+        coordinator = Coordinator(
+            self.calls.ask,
+            self._allocate,
+            self._newest,
+            timers,
+            self._replicator.now,
+            send=self.calls.requests.send,
+        )
+        liveness, key_changes = member.liveness, KeyChanges(coordinator)
+        self._key_calls = KeyChangeCalls(liveness, metadata, key_changes)
+        self._room_calls = RoomCalls(liveness, metadata, self._replicator, coordinator)
+        self._batches = BatchedTimestamps(self.timestamps, coordinator, transactions.timers)
         self.router = Router(
             transactions,
-            Coordinator(
-                self.calls.ask,
-                self.timestamps.allocate,
-                self._newest,
-                timers,
-                self._replicator.now,
-                send=self.calls.requests.send,
-            ),
+            coordinator,
             Routing(metadata),
             local,
-            lambda: member.leadership.has_lease,
+            batches=self._batches,
+            readers=GroupReaders(
+                Siblings(member, metadata, self.calls.requests),
+                stored.open_foreign,
+                transactions.group.row_cache,
+                local.leaders.__contains__,
+                transactions.timers,
+                coordinator.now,
+            ),
+            flush_soon=self.calls.requests.flush_soon,
+            ordered_changes=OrderedChanges(
+                transactions, coordinator, liveness, lambda: metadata.cluster, self._catch_up
+            ),
+            key_changes=key_changes,
+            may_keys_have_changed=self._key_calls.ask,
+            require_room=self._room_calls.require,
+            has_lease=lambda: member.leadership.has_lease,
         )
         self.router.coordinator.spill = transactions.spill
         self.router.relocation.pass_step = pass_step
@@ -92,6 +119,13 @@ class DataGroups:
         self.replicas = LocalReplicas(*own, self.router, stored, self._make_leader, statement_count)
         self.mover = VshardMover(*own, self.router)
         self._heartbeats = TransactionHeartbeats(transactions, self.router)
+
+    def _allocate(self, count: int = 1) -> Awaitable[int]:
+        return self._batches.allocate(count)
+
+    async def _catch_up(self, interrupts: Interrupts) -> int:
+        await self._batches.catch_up(interrupts)
+        return self._batches.recent
 
     def start(self) -> None:
         """Begin the periodic work, and coordinate at once if the cluster is known."""
@@ -105,13 +139,13 @@ class DataGroups:
         manager.use(distributed_coordination(self.router, liveness, member.follower_reads))
         self._is_routing = True
         self._replicator.decouple_groups()
-        self.decided.attach(self.router)
-        self.timestamps.attach(self.router)
+        DecidedChanges(member, manager, self._metadata, self.router).attach(self.calls.requests)
+        self.timestamps.attach(self.router, self._stored.shared_file)
         self.replicas.attach()
         self.calls.attach(self.router)
         WaitCalls(member, self.router).attach()
-        KeyChangeCalls(liveness, self._metadata, self.router).attach()
-        RoomCalls(liveness, self._metadata, self.router).attach()
+        self._key_calls.attach()
+        self._room_calls.attach()
         self.router.mirrors.attach(liveness, self._metadata)
         liveness.on_fenced.append(self._fence_epoch)
         for term in (0, self._metadata.cluster.fence[0]):
@@ -129,16 +163,15 @@ class DataGroups:
             self._replicator,
             self._timers,
             self._newest,
-            self.timestamps.allocate,
+            self._batches.allocate,
             self.calls.ask,
-            self._transactions.spill,
+            has_ended=self._member.liveness.has_ended,
+            on_wait=self._transactions.lock_waits.note_wait,
+            begin_journal=partial(begin_journal, self._replicator, self._metadata, group),
+            read_jobs=self._read_jobs,
+            spill=self._transactions.spill,
         )
-        leader = GroupLeader(group, host)
-        leader.lock_grants.on_wait = self._transactions.lock_waits.note_wait
-        leader.state.read_jobs = self._read_jobs
-        leader.state.has_ended = self._member.liveness.has_ended
-        leader.state.begin_journal = partial(begin_journal, self._replicator, self._metadata, group)
-        return leader
+        return GroupLeader(group, host)
 
     def _tick(self) -> None:
         if not self._is_routing and self._metadata.cluster.is_served:

@@ -21,7 +21,6 @@ from sql.errors import StatementCompletionUnknown
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from nodedb.txn.commit.ordered_changes import OrderedChanges
     from nodedb.txn.groups.coordinator import Coordinator
     from nodedb.txn.participants import Participants
     from nodedb.txn.running import RunningTransactions
@@ -36,8 +35,6 @@ class Decisions:
         self._changing: set[int] = set()
         """Transactions whose decision is under way."""
         self._decision_count = 0
-        self.ordered: OrderedChanges | None = None
-        """Commits the catalog changes."""
 
     @property
     def is_changing(self) -> bool:
@@ -49,9 +46,7 @@ class Decisions:
 
     def is_deciding(self, transaction_id: int) -> bool:
         """Tell whether this process is about to have the metadata group decide a transaction."""
-        return transaction_id in self._changing or (
-            self.ordered is not None and transaction_id in self.ordered.deciding
-        )
+        return transaction_id in self._changing
 
     def fresh_timestamp(self) -> int:
         """Return a timestamp above all that were handed out, by a synchronous call.

@@ -61,7 +61,8 @@ class OrderedChanges:
         self._catch_up = catch_up
         self._finished: list[int] = []
         self._stop_waiting: Callable[[], None] | None = None
-        liveness.on_begin.append(self._on_new_epoch)
+        # Late, so that the lock client has begun the new epoch when the change goes on.
+        liveness.when_started(lambda: liveness.on_begin.append(self._on_new_epoch))
 
     def _on_new_epoch(self) -> None:
         """Make a change of the last epoch look up its outcome before a newer change hides it."""

@@ -290,8 +290,7 @@ async def _commit_in_groups(
     router.running.check_epoch(transaction)
     if catalog_change is not None and catalog_change() is not None:
         prepared = participants if is_prepared else None
-        assert router.decisions.ordered is not None
-        index = await router.decisions.ordered.commit(transaction, prepared, catalog_change)
+        index = await router.ordered_changes.commit(transaction, prepared, catalog_change)
         if prepared is None:
             router.leave(transaction)
         return index

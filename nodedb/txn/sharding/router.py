@@ -7,7 +7,7 @@ has one.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster.ids import FIRST_DATA_GROUP
 from cluster.metadata.oracle import pack_timestamp
@@ -15,22 +15,24 @@ from nodedb.kv.requests import request as r
 from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.commit.decisions import Decisions
 from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MIN, REQUEST_SECONDS
-from nodedb.txn.groups.key_changes import KeyChanges
 from nodedb.txn.groups.local_groups import ColdKey, LocalGroups, NotLocal
 from nodedb.txn.groups.refusals import unreachable
 from nodedb.txn.participants import Level, Participants
 from nodedb.txn.replicated.mirrors import Mirrors
 from nodedb.txn.sharding.relocation import Relocation
+from nodedb.txn.snapshots.granting import Granting
+from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
+from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Mapping, Sequence
 
+    from nodedb.txn.commit.ordered_changes import OrderedChanges
     from nodedb.txn.groups.coordinator import Coordinator
+    from nodedb.txn.groups.key_changes import KeyChanges
     from nodedb.txn.groups.routing import Routing
     from nodedb.txn.running import RunningTransactions
-    from nodedb.txn.snapshots.granting import Granting
-    from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
-    from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
+    from nodedb.txn.snapshots.readers import GroupReaders
     from nodedb.txn.snapshots.timestamp_batches import BatchedTimestamps
     from nodedb.txn.transaction import Transaction
 
@@ -41,17 +43,18 @@ CLEAR_SECONDS: Final = 0.1
 _READ_COMMITTED: Final = Level.READ_COMMITTED
 
 
-class Router:
-    """One process's router. ``has_lease()`` tells whether it is the metadata leader right now."""
+class RoomCheck(Protocol):
+    """Raises DiskFull (53100) unless so many bytes, by group, fit on the replicas' disks."""
 
-    batches: BatchedTimestamps
-    """Set before distributed coordination (``nodedb.server.member.groups.group_timestamps``)."""
-    snapshots: LocalSnapshots
-    granting: Granting
-    replica_snapshots: ReplicaSnapshots
-    """These three are set together with ``batches``."""
-    may_keys_have_changed: Callable[[bytes, int], Awaitable[bool]]
-    """Asks the ``key_changes`` of all processes. It is set when distributed coordination begins."""
+    def __call__(self, needed: Mapping[int, int], *, is_deletion: bool) -> Awaitable[None]:
+        """Ask all processes."""
+
+
+class Router:
+    """One process's router. ``has_lease()`` tells whether it is the metadata leader right now.
+
+    ``may_keys_have_changed(table, since)`` asks the ``key_changes`` of all processes.
+    """
 
     def __init__(
         self,
@@ -59,19 +62,35 @@ class Router:
         coordinator: Coordinator,
         routing: Routing,
         local: LocalGroups,
+        *,
+        batches: BatchedTimestamps,
+        readers: GroupReaders,
+        flush_soon: Callable[[], None],
+        ordered_changes: OrderedChanges,
+        key_changes: KeyChanges,
+        may_keys_have_changed: Callable[[bytes, int], Awaitable[bool]],
+        require_room: RoomCheck,
         has_lease: Callable[[], bool],
     ) -> None:
         self.running = running
         self.coordinator = coordinator
         self.routing = routing
         self.local = local
+        self.batches = batches
+        self.ordered_changes = ordered_changes
+        self.key_changes = key_changes
+        self.may_keys_have_changed = may_keys_have_changed
+        self.require_room = require_room
         self.has_lease = has_lease
-        self.require_room = _assume_room
-        """Raises DiskFull (53100) unless so many bytes, by group, fit on the replicas' disks."""
-        self.key_changes = KeyChanges(coordinator)
         self.decisions = Decisions(running, coordinator)
         self.relocation = Relocation(running, coordinator, routing, self.decisions)
         self.mirrors = Mirrors(running, coordinator, routing, local)
+        current = self.mirrors.current
+        self.snapshots = LocalSnapshots(coordinator, batches, routing, local, current)
+        self.granting = Granting(coordinator, batches, routing, local, running.scheduler.note_grant)
+        self.replica_snapshots = ReplicaSnapshots(
+            coordinator, routing, local, readers, current, running.timers, flush_soon
+        )
         self._dropped: list[bytes] = []
         local.route_by(routing)
 
@@ -111,6 +130,11 @@ class Router:
             if leaders.now() > deadline:
                 raise unreachable(FIRST_DATA_GROUP, "this node's replica is behind")
             await leaders.pause(PAUSE_SECONDS_MIN)
+
+    def is_deciding(self, transaction_id: int) -> bool:
+        """Tell whether a catalog change or a move of this process is about to decide it."""
+        is_moving = self.decisions.is_deciding(transaction_id)
+        return is_moving or transaction_id in self.ordered_changes.deciding
 
     def is_local(self, vshard: int) -> bool:
         """Tell whether this process leads a vshard's group."""
@@ -171,8 +195,3 @@ class Router:
     async def tell(self, group_id: int, request: r.Request) -> None:
         """Have a group carry out a request, and look for its leader for up to a minute."""
         await self.coordinator.until_served(group_id, request, 60.0)
-
-
-async def _assume_room(needed: Mapping[int, int], *, is_deletion: bool) -> None:
-    """Leave it to the leaders to refuse a chunk."""
-    del needed, is_deletion

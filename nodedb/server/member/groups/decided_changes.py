@@ -5,15 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from cluster.metadata.command import AbortChange
+from nodedb.kv.leader.group_requests import GroupRequests, begin_answer
 from nodedb.kv.requests import request as r
 from nodedb.runtime.supervised import run_once
-from nodedb.txn.commit.ordered_changes import OrderedChanges
 from nodedb.txn.global_locks.ddl_requests import IsDeciding, ask_everybody, propose_by_leader
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
     from nodedb.kv.metadata.state import MetadataState
-    from nodedb.runtime.waiter import Interrupts
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.sharding.router import Router
@@ -28,29 +27,22 @@ class DecidedChanges:
     """
 
     def __init__(
-        self, member: ClusterMember, transactions: TransactionManager, metadata: MetadataState
+        self,
+        member: ClusterMember,
+        transactions: TransactionManager,
+        metadata: MetadataState,
+        router: Router,
     ) -> None:
         self._member = member
         self._transactions = transactions
         self._metadata = metadata
-
-    def attach(self, router: Router) -> None:
-        """Start; called when keys begin to be routed."""
         self._router = router
-        self._member.leadership.on_begin.append(self._finish_changes)
-        liveness, transactions = self._member.liveness, self._transactions
-        liveness.on_fenced.append(lambda _node_id, _epoch: self._finish_changes())
-        router.decisions.ordered = OrderedChanges(
-            transactions,
-            router.coordinator,
-            liveness,
-            lambda: self._metadata.cluster,
-            self._catch_up,
-        )
 
-    async def _catch_up(self, interrupts: Interrupts) -> int:
-        await self._transactions.catch_up(interrupts)
-        return self._transactions.recent_timestamp()
+    def attach(self, requests: GroupRequests) -> None:
+        """Start; called when keys begin to be routed."""
+        self._member.leadership.on_begin.append(self._finish_changes)
+        self._member.liveness.on_fenced.append(lambda _node_id, _epoch: self._finish_changes())
+        requests.serve(r.Status, lambda request, _epoch: begin_answer(self.status(request)))
 
     async def status(self, request: r.Status) -> r.Answer:
         """Tell a group whether a transaction committed, aborted or is still undecided."""

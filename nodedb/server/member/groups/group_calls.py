@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from cluster.transport.api import PeerUnavailable
 from nodedb.kv.leader.exchange import Exchange
-from nodedb.kv.leader.group_requests import NO_REPLICA, GroupRequests, begin_answer
+from nodedb.kv.leader.group_requests import NO_REPLICA, GroupRequests
 from nodedb.kv.leader.read_costs import ReadCosts
 from nodedb.kv.leader.silent_peers import SilentPeers
 from nodedb.kv.requests import request as r
@@ -19,7 +19,6 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable
 
     from nodedb.runtime.waiter import Interrupts
-    from nodedb.server.member.groups.decided_changes import DecidedChanges
     from nodedb.server.member.member import ClusterMember
     from nodedb.txn.groups.local_groups import LocalGroups
     from nodedb.txn.manager import TransactionManager
@@ -37,7 +36,6 @@ class GroupCalls:
         member: ClusterMember,
         transactions: TransactionManager,
         local: LocalGroups,
-        decided: DecidedChanges,
     ) -> None:
         replicator = transactions.replicator
         self.requests = GroupRequests(
@@ -56,7 +54,6 @@ class GroupCalls:
         self._replicator = replicator
         self._transport = member.transport
         self._replica_reads = ReplicaReads(member, local)
-        self._decided = decided
         self._silent = SilentPeers(
             transactions.timers,
             self._probe,
@@ -74,9 +71,6 @@ class GroupCalls:
             lambda group_id: len(configuration_of(group_id).voters),
         )
         self._transport.own_duplex = partial(self.requests.make_exchange, router.coordinator.newest)
-        self.requests.serve(
-            r.Status, lambda request, _epoch: begin_answer(self._decided.status(request))
-        )
 
     def ask(
         self, group_id: int, request: r.Request, payer: Interrupts | None = None

@@ -9,22 +9,16 @@ from nodedb.kv.leader.group_requests import begin_answer
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.snapshot_requests import AskSnapshot
 from nodedb.kv.requests.tail_requests import AskTail
-from nodedb.server.member.groups.siblings import DataFiles, Siblings
-from nodedb.txn.snapshots.granting import Granting
-from nodedb.txn.snapshots.local_snapshots import LocalSnapshots
 from nodedb.txn.snapshots.owning import Owning
-from nodedb.txn.snapshots.readers import GroupReaders
-from nodedb.txn.snapshots.replica_snapshots import ReplicaSnapshots
-from nodedb.txn.snapshots.timestamp_batches import POLL_SECONDS, BatchedTimestamps
+from nodedb.txn.snapshots.timestamp_batches import POLL_SECONDS
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable
-
     from nodedb.kv.leader.group_requests import GroupRequests
     from nodedb.kv.metadata.state import MetadataState
     from nodedb.kv.requests.request import OnAnswer
     from nodedb.runtime.waiter import Waiter
     from nodedb.server.member.member import ClusterMember
+    from nodedb.storage.sharing.shared_file import SharedFile
     from nodedb.txn.manager import TransactionManager
     from nodedb.txn.sharding.router import Router
 
@@ -43,10 +37,7 @@ class GroupTimestamps:
         transactions: TransactionManager,
         metadata: MetadataState,
         calls: GroupRequests,
-        files: DataFiles,
     ) -> None:
-        self._siblings = Siblings(member, metadata, calls)
-        self._files = files
         self._transactions = transactions
         self._metadata = metadata
         self._replicator = transactions.replicator
@@ -54,56 +45,23 @@ class GroupTimestamps:
         self._leadership = member.leadership
         self.flush_soon = calls.flush_soon
 
-    def attach(self, router: Router) -> None:
-        """Start answering other processes."""
-        self._batches = BatchedTimestamps(self, router.coordinator, self._transactions.timers)
-        router.batches = self._batches
-        router.snapshots = LocalSnapshots(
-            router.coordinator, self._batches, router.routing, router.local, router.mirrors.current
-        )
-        self._calls.before_flush.append(self._batches.flush)
-        self._calls.serve(r.TakeTimestamps, self._on_take)
-        router.granting = Granting(
-            router.coordinator,
-            self._batches,
-            router.routing,
-            router.local,
-            self._transactions.scheduler.note_grant,
-        )
+    def attach(self, router: Router, shared: SharedFile | None) -> None:
+        """Start answering other processes, also those that read this one's data file."""
+        calls, timers = self._calls, self._transactions.timers
+        calls.before_flush += router.batches.flush, router.replica_snapshots.flush
+        calls.serve(r.TakeTimestamps, self._on_take)
         self._replicator.batch_backlog(self._transactions.scheduler.has_backlog)
-        self._calls.serve_in_groups(AskSnapshot, router.granting.answer)
-        readers = GroupReaders(
-            self._siblings,
-            self._files.open_foreign,
-            self._transactions.group.row_cache,
-            router.local.leaders.__contains__,
-            self._transactions.timers,
-            router.coordinator.now,
-        )
-        router.replica_snapshots = ReplicaSnapshots(
-            router.coordinator,
-            router.routing,
-            router.local,
-            readers,
-            router.mirrors.current,
-            self._transactions.timers,
-            self.flush_soon,
-        )
-        self._calls.before_flush.append(router.replica_snapshots.flush)
-        if (shared := self._files.shared_file) is not None:
+        calls.serve_in_groups(AskSnapshot, router.granting.answer)
+        if shared is not None:
             owning = Owning(
                 shared,
                 router.coordinator,
                 router.local,
                 router.granting,
                 router.replica_snapshots,
-                self._transactions.timers,
+                timers,
             )
-            self._calls.serve_in_groups(AskTail, owning.answer)
-
-    def allocate(self, count: int = 1) -> Awaitable[int]:
-        """Request the last of so many timestamps. Await it at once; it may raise Unanswered."""
-        return self._batches.allocate(count)
+            calls.serve_in_groups(AskTail, owning.answer)
 
     def sample(self, count: int) -> int:
         """Return the first of ``count`` timestamps, or 0 if this process cannot give any now."""

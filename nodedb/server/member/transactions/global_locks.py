@@ -184,7 +184,7 @@ class GlobalLockWiring:
                 return await self._propose(question.command)
             case q.IsDeciding():
                 router = self._transactions.router
-                return router is not None and router.decisions.is_deciding(question.transaction_id)
+                return router is not None and router.is_deciding(question.transaction_id)
             case q.WhoWrites():
                 await self._liveness.applied(question.index)
                 return writers_here(self._transactions.locks, question.table_id)

@@ -13,8 +13,8 @@ from nodedb.runtime.errors import LeaderChanged
 if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
     from nodedb.kv.metadata.state import MetadataState
+    from nodedb.txn.groups.key_changes import KeyChanges
     from nodedb.txn.liveness.process import Liveness
-    from nodedb.txn.sharding.router import Router
 
 _questions: Final = msgspec.msgpack.Decoder(tuple[bytes, int])
 _PERHAPS, _NO = b"perhaps", b""
@@ -26,16 +26,14 @@ class KeyChangeCalls:
     It goes through the metadata leader, which has the newest knowledge of ended epochs.
     """
 
-    def __init__(self, liveness: Liveness, metadata: MetadataState, router: Router) -> None:
+    def __init__(self, liveness: Liveness, metadata: MetadataState, changes: KeyChanges) -> None:
         self._liveness = liveness
         self._metadata = metadata
-        self._router = router
-        self._changes = router.key_changes
+        self._changes = changes
         self._epochs_version = 0
 
     def attach(self) -> None:
         """Start; called when distributed coordination begins."""
-        self._router.may_keys_have_changed = self._ask
         self._liveness.on_leader_call(CHANGED_KEYS, self._ask_round)
         self._liveness.on_call(CHANGED_KEYS_HERE, self._answer)
         self._metadata.on_cluster_change.append(self._follow_epochs)
@@ -46,7 +44,8 @@ class KeyChangeCalls:
             self._epochs_version = cluster.epochs_version
             self._changes.note_unknown()
 
-    async def _ask(self, table: bytes, since: int) -> bool:
+    async def ask(self, table: bytes, since: int) -> bool:
+        """Tell whether a row of a table may have got another key since a timestamp."""
         question = msgspec.msgpack.encode((table, since))
         return await self._liveness.ask_leader(CHANGED_KEYS, question) == _PERHAPS
 

@@ -16,8 +16,9 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     from nodedb.kv.metadata.state import MetadataState
+    from nodedb.kv.replication.replicator import Replicator
+    from nodedb.txn.groups.coordinator import Coordinator
     from nodedb.txn.liveness.process import Liveness
-    from nodedb.txn.sharding.router import Router
 
 ANSWER_SECONDS: Final = 2.0
 """A process that takes longer is left out: a commit must not depend on every replica."""
@@ -31,17 +32,24 @@ _MIB: Final = 1 << 20
 class RoomCalls:
     """Asks and answers that question."""
 
-    def __init__(self, liveness: Liveness, metadata: MetadataState, router: Router) -> None:
+    def __init__(
+        self,
+        liveness: Liveness,
+        metadata: MetadataState,
+        replicator: Replicator,
+        coordinator: Coordinator,
+    ) -> None:
         self._liveness = liveness
         self._metadata = metadata
-        self._router = router
+        self._replicator = replicator
+        self._coordinator = coordinator
 
     def attach(self) -> None:
         """Start; called when distributed coordination begins."""
-        self._router.require_room = self._require
         self._liveness.on_call(DISK_ROOM, self._answer)
 
-    async def _require(self, needed: Mapping[int, int], *, is_deletion: bool) -> None:
+    async def require(self, needed: Mapping[int, int], *, is_deletion: bool) -> None:
+        """Raise DiskFull (53100) unless so many bytes, by group, fit on the replicas' disks."""
         rooms = await self._ask_all(_FOR_DELETION if is_deletion else b"")
         machine_of = self._metadata.cluster.machine_of
         by_machine: Counter[int] = Counter()
@@ -71,11 +79,11 @@ class RoomCalls:
             if not call.done:
                 call.on_done(note_answer)
         note_answer()
-        await self._router.coordinator.pause(ANSWER_SECONDS, answered)
+        await self._coordinator.pause(ANSWER_SECONDS, answered)
         return {n: _answers.decode(call.value) for n, call in calls.items() if call.value}
 
     async def _answer(self, _node_id: int, _epoch: int, question: bytes) -> bytes:
-        replicator = self._router.running.replicator
+        replicator = self._replicator
         if not replicator.retention.store_use.taken_bytes:
             return b""  # It has just started, and has not looked at its disk yet.
         left = replicator.retention.store_use.left_bytes

@@ -10,11 +10,12 @@ from cluster.metadata.data import FIRST_EPOCH
 from cluster.raft.message import VoteResponse
 from nodedb.kv.keys import index_prefix, vshard_of
 from nodedb.kv.leader.group_leader import GroupLeader
-from nodedb.kv.leader.host import LeaderHost, NewestTimestamp
+from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.kv.requests import request as r
 from nodedb.kv.requests.request_locks import TakeLocks
 from nodedb.runtime.waiter import Runner, Waiter
+from tests.lib.leader_hosts import bare_host
 from tests.unit.nodedb.txn.simulation import SimulatedNode
 
 KEY, OTHER = index_prefix(100, 1) + b"k", index_prefix(100, 1) + b"o"
@@ -36,10 +37,16 @@ class Leader:
         self.held_back: Waiter[None] | None = None
         """While it is there, no timestamp arrives."""
         node = self.node
-        host = LeaderHost(node.replicator, node.timers, self.newest, self._allocate, self._ask)
-        self.leaseholder = GroupLeader(node.group, host)
         self._ended: set[int] = set()
-        self.leaseholder.state.has_ended = self._ended.__contains__
+        host = bare_host(
+            node.replicator,
+            node.timers,
+            self.newest,
+            self._allocate,
+            self._ask,
+            has_ended=self._ended.__contains__,
+        )
+        self.leaseholder = GroupLeader(node.group, host)
         self._numbers = count(1)
 
     async def _allocate(self) -> int:

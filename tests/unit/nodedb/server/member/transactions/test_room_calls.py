@@ -27,9 +27,11 @@ def test_who_refuses(use, is_refused):
         ask=lambda node_id, method, question: handlers[method](node_id, 1, question),
     )
     cluster = SimpleNamespace(machine_of=int)
-    router = SimpleNamespace(running=node.transactions, coordinator=SimpleNamespace(pause=pause))
-    RoomCalls(liveness, SimpleNamespace(cluster=cluster), router).attach()
-    asking = router.require_room({1: 50}, is_deletion=False)
+    calls = RoomCalls(
+        liveness, SimpleNamespace(cluster=cluster), node.replicator, SimpleNamespace(pause=pause)
+    )
+    calls.attach()
+    asking = calls.require({1: 50}, is_deletion=False)
     if is_refused:
         with pytest.raises(DiskFull):
             node.finish(asking)
