@@ -59,6 +59,8 @@ class AnswerGuard:
         self._loss: SqlError | None = None
         self._has_cut_answer = False
         """The client waits for an answer that it will not get."""
+        self.has_seen_parts = False
+        """Some output has ended amid a message (``forwarding.relaying``)."""
         self._lapse_seconds = 0.0
         self._timer: Timer | None = None
         self._is_awaiting_lease = False
@@ -91,6 +93,11 @@ class AnswerGuard:
             self._withheld.append(data)
             self._on_change()
             self._await_lease()
+
+    @property
+    def may_have_cut_message(self) -> bool:
+        """Tell whether the client could take further output for the rest of a dropped row."""
+        return self.has_seen_parts and self._has_cut_answer
 
     def close(self, unsent: bytearray) -> SqlError | None:
         """Stop, because the session is ending. Clears ``unsent`` output that must not leave.

@@ -295,8 +295,9 @@ class Connection:
             doubt = None if guard is None else guard.close(wire.out)
             if (ending := ending_of(error)) in ("fatal", "killed"):
                 log_unless_expected(error)
-                words = last_words(doubt or error)
-                asynchronous_messages.append_error(wire.out, words, wire.encoding)
+                if guard is None or not guard.may_have_cut_message:
+                    words = last_words(doubt or error)
+                    asynchronous_messages.append_error(wire.out, words, wire.encoding)
         if self._gate is not None:
             self._gate.let_go()
         if wire.session is not None:

@@ -414,7 +414,7 @@ class ForwardedSession:
         channel = self._channel
         if channel is not None:
             channel.send(frame)
-            if channel.is_full:
+            if channel.is_full and not self._wire.is_lost:
                 self._wire.backpressure.socket_full(len(frame))
 
     # The ends of batches

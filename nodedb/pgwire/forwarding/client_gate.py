@@ -110,6 +110,7 @@ class ClientGate:
             await self._homeward.finish()
         while not decoder.is_empty():
             if self._wire.backpressure.is_on:
+                session.timeouts.stop_idle()
                 await self._wire.give_way()  # Otherwise a pipeline's unread answers would pile up.
             if decoder.next_tag in _VAIN_TAGS:
                 # By the tag alone: there may be gigabytes of them, and no batch's end in sight.

@@ -403,6 +403,8 @@ class HomeForwarder:
         except BaseException as error:
             self._give_up(link)
             self._reading.take(None)
+            if batch.is_amid_message and isinstance(error, Exception):
+                raise ConnectionLost("the batch has failed amid a message") from error
             if self._pinned and isinstance(error, Exception) and type(error) is not ConnectionLost:
                 is_open = batch.home_request is not None or self._news.may_commit(batch)
                 raise pinned_lost(self._pinned, may_have_committed=is_open) from error

@@ -34,6 +34,8 @@ async def pass_on(wire: ClientWire, link: ForwardingLink, batch: ClientBatch) ->
         kind, header, data = link.inbox.popleft()
         batch.relayed_bytes += len(data)
         batch.is_amid_message = kind == f.PART
+        if batch.is_amid_message and wire.guard is not None:
+            wire.guard.has_seen_parts = True
         wire.out += data
         if header is not None:
             return header

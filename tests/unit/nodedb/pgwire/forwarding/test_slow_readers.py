@@ -1,0 +1,76 @@
+"""What happens while a forwarded answer waits for its client, perhaps in the middle of a row."""
+
+from forwarding_world import SYNC, bind, execute, parse, query
+
+
+def begin_long_row(world, client, length):
+    """Have the gateway pass a row on in parts, since it has no room for all of it."""
+    world.gateway.settings.buffers.bytes_max = 1000
+    client.stop_reading()
+    client.run(f"SELECT repeat('x', {length}) FROM t WHERE a < 2")
+
+
+def drain(world, client):
+    """Let the client take what has been written, without decoding it."""
+    client._is_full = False
+    client.connection.wire.backpressure.socket_drained()
+    world.run()
+
+
+def test_a_guard_that_drops_the_end_of_a_row_says_no_last_words(world, client):
+    client.forward("BEGIN; SELECT FROM t FOR KEY SHARE")
+    client.forward("SELECT pg_advisory_xact_lock(1)")
+    begin_long_row(world, client, 600_000)
+    world.gateway.lose_lease()
+    drain(world, client)
+    world.wait_for(lambda: client.is_closed, 30)
+    assert 0 < client.unread.count(b"x") < 600_000
+    assert client.unread.endswith(b"x")
+
+
+def test_an_error_amid_a_row_closes_the_connection(world, client):
+    client.forward("BEGIN; SELECT FROM t FOR KEY SHARE")
+    begin_long_row(world, client, 2_000_000)
+    write = client.write
+
+    def fail_once(_data):
+        client.write = write
+        raise MemoryError
+
+    client.write = fail_once
+    drain(world, client)
+    world.advance(1)
+    assert client.is_closed
+    assert client.unread.endswith(b"x")
+
+
+def test_a_session_ends_whose_client_leaves_during_a_commit_with_a_long_answer(world, client):
+    client.send(parse("UPDATE t SET b = $1 WHERE a = 1 RETURNING repeat(b, 3000000)", "w"), SYNC)
+    for _ in range(4):
+        client.forward(bind("", statement="w"), execute(), SYNC)
+    upstream = client.upstream_session
+    begin_commit = upstream.begin_commit
+
+    def leave_meanwhile():
+        world.gateway.timers.soon(client.connection.lost)
+        return begin_commit()
+
+    upstream.begin_commit = leave_meanwhile
+    world.gateway.settings.buffers.bytes_max = 1000
+    client.stop_reading()
+    world.servers[2].freeze()
+    client.send(bind("x", statement="w"), execute(), SYNC)
+    world.servers[2].thaw()
+    world.wait_for(lambda: upstream.context.is_closed, 15)
+    assert [each.settings.buffers.held_bytes for each in world.servers] == [0, 0, 0]
+
+
+def test_a_pipeline_that_is_read_slowly_is_not_idle(world, client):
+    client.run("SET idle_session_timeout = 1000")
+    client.stop_reading()
+    reads = query("SELECT repeat('x', 50000) FROM t WHERE a < 2") * 20
+    client.send(reads + query("INSERT INTO t VALUES (3, 'z')"))
+    world.advance(2)
+    client.read_on()
+    world.advance(0.1)
+    assert "C INSERT 0 1" in client.take()
