@@ -139,6 +139,14 @@ KEY_CHANGES: Final = (
         operators=("~*", "!~*"),
         modules=("pg_trgm",),
     ),
+    # Names beyond ASCII, the spelling of numbers, the sign of zero, the bounds of a state, and
+    # transaction ids above 2**31 beside an integer.
+    KeyChange(
+        features.CORRECTED_EXPRESSIONS,
+        "expression",
+        functions=("parse_ident", "json_strip_nulls", "cotd", "_avg_accum", "eqint4"),
+        operand_types=("xid",),
+    ),
 )
 _NEWEST_FIRST: Final = sorted((each.feature for each in KEY_CHANGES), key=lambda f: -f.version)
 KEY_VERSION: Final = max(change.feature.version for change in KEY_CHANGES)

@@ -188,12 +188,16 @@ def _divide_numeric(total: Decimal, count: int) -> Decimal:
     return numeric.divide(numeric.checked(total), Decimal(count))
 
 
+def _divide_float(total: float, count: int) -> float:
+    return (0.0 + total) / count  # PostgreSQL's sum begins at 0, so that it is never -0.
+
+
 def _register_averages() -> None:
     for name in ("int2", "int4", "int8"):
         _average(f"avg({name})", operator.add, _divide_int, code="avg_int")
     _average("avg(numeric)", numeric.add_exactly, _divide_numeric, code="avg_numeric")
-    _average("avg(float8)", float_add, operator.truediv, code="avg_float")
-    _average("avg(float4)", float_add, operator.truediv, code="avg_float")
+    _average("avg(float8)", float_add, _divide_float, code="avg_float")
+    _average("avg(float4)", float_add, _divide_float, code="avg_float")
     _average(
         "avg(interval)", interval_add, lambda total, count: interval_divide(total, float(count))
     )

@@ -204,12 +204,13 @@ def _register_pairs() -> None:
         "regr_r2": _at_least(1, _regr_r2),
         "regr_slope": _at_least(1, _regr_slope),
         "regr_intercept": _at_least(1, _regr_intercept),
-        "regr_count": lambda state: int(state[0]),
     }
     for name, finish in finishers.items():
         register_aggregate(
             f"{name}(float8,float8)", AggregateImplementation(_pair_state, _pair_step, finish)
         )
+    counting = AggregateImplementation(int, lambda count, _y, _x: count + 1, int)
+    register_aggregate("regr_count(float8,float8)", counting)
 
 
 _register_variances()

@@ -62,7 +62,8 @@ def _bigint_sum(total: Decimal | None, value: int | None) -> Decimal | None:
 
 @implements("int4_avg_combine(_int8,_int8)")
 def _integer_combine(state: ArrayValue, other: ArrayValue) -> ArrayValue:
-    return ArrayValue(tuple(map(_add, _sums(state, 2), _sums(other, 2))))
+    sums = tuple(map(_add, _sums(state, 2), _sums(other, 2)))
+    return ArrayValue(sums, state.dims, state.lower_bounds)
 
 
 @implements("int2_avg_accum(_int8,int2)", "int4_avg_accum(_int8,int4)")

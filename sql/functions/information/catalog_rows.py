@@ -28,6 +28,12 @@ def _rows(context: ExecutionContext, table: VirtualTable, oid: int) -> list[dict
     return [dict(zip(names, row, strict=False)) for row in table.find(context, (0,))((oid,))]
 
 
+def row_by_oid(context: ExecutionContext, table_id: int, oid: int) -> dict[str, Datum] | None:
+    """Return the row that has an OID in a catalog of objects, if there is one."""
+    table = context.catalog.system_table(table_id, context.catalog.postgres)
+    return next(iter(_rows(context, table, oid)), None)
+
+
 def attribute_rows(context: ExecutionContext, relation_id: int) -> list[dict[str, Datum]]:
     """Return the rows of pg_attribute for the columns of any relation, an index too."""
     table = context.catalog.system_table(_PG_ATTRIBUTE, context.catalog.postgres)

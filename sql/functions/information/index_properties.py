@@ -5,20 +5,21 @@ Source: PostgreSQL docs, "System Catalog Information Functions".
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.access_methods import METHOD_OIDS, METHODS
-from sql.catalog.base import FIRST_USER_ID
-from sql.catalog.descriptors.hash_classes import HashClass
+from sql.catalog.listed.system_oids import PG_OPCLASS, PG_OPFAMILY
 from sql.catalog.packaging.modules import load_module
 from sql.errors import InternalError, NumericValueOutOfRange, WrongObjectType
-from sql.functions.implementation import implements
-from sql.types.catalog import ROW_ARRAY_OFFSET
+from sql.functions.implementation import implements, register
+from sql.functions.information.catalog_rows import row_by_oid
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Index, IndexKey
     from sql.functions.context import ExecutionContext
 
+_PG_CONVERSION: Final = 2607
 _BLOCK_MAX: Final = 0xFFFFFFFE
 _NAMES: Final = {oid: name for name, oid in METHOD_OIDS.items()}
 _COLUMN_PROPERTIES: Final = (
@@ -103,25 +104,23 @@ def _column_property(context: ExecutionContext, oid: int, column: int, name: str
     }.get(name)
 
 
-@implements("pg_opclass_is_visible(oid)", context=True)
-def _is_class_visible(context: ExecutionContext, oid: int) -> bool | None:
-    if _is_built_in(oid):
-        return True
-    found = context.catalog.snapshot.get(oid)
-    is_class = isinstance(found, HashClass)
-    return found.parent_id in context.catalog.search_path_ids() if found and is_class else None
+def _is_visible(table: int, context: ExecutionContext, oid: int) -> bool | None:
+    row = row_by_oid(context, table, oid)
+    if row is None:
+        return None
+    schema_id = next(value for name, value in row.items() if name.endswith("namespace"))
+    return schema_id in context.catalog.search_path_ids()
 
 
-@implements("pg_opfamily_is_visible(oid)", "pg_conversion_is_visible(oid)")
-def _is_built_in(oid: int) -> bool | None:
-    """Return true for one of the system or of an extension: users define none of these."""
-    return None if FIRST_USER_ID <= oid < 2 * ROW_ARRAY_OFFSET else True
+register("pg_opclass_is_visible(oid)", partial(_is_visible, PG_OPCLASS), context=True)
+register("pg_opfamily_is_visible(oid)", partial(_is_visible, PG_OPFAMILY), context=True)
+register("pg_conversion_is_visible(oid)", partial(_is_visible, _PG_CONVERSION), context=True)
 
 
 @implements("amvalidate(oid)", context=True)
 def _is_valid(context: ExecutionContext, oid: int) -> bool:
     """Return true for any class: none can be defined incompletely."""
-    if _is_class_visible(context, oid) is None:
+    if row_by_oid(context, PG_OPCLASS, oid) is None:
         raise InternalError(f"cache lookup failed for operator class {oid}")
     return True
 

@@ -439,8 +439,6 @@ class _PathEdit:
     """
 
     def __init__(self, path: ArrayValue, mode: str, value: JsonTree = None) -> None:
-        if len(path.dims) > 1:
-            raise ArraySubscriptError("wrong number of array subscripts")
         self._path = path.elements
         self._mode = mode
         self._value = value
@@ -507,6 +505,8 @@ class _PathEdit:
 
 
 def _edit(text: str, path: ArrayValue, mode: str, value: str | None, verb: str) -> str:
+    if len(path.dims) > 1:
+        raise ArraySubscriptError("wrong number of array subscripts")
     if text[0] not in "[{":
         raise InvalidParameterValue(f"cannot {verb} path in scalar")
     if not path.elements or (text in ("[]", "{}") and mode in ("delete", "replace")):
@@ -582,21 +582,30 @@ def _strip_nulls(tree: JsonTree, *, in_arrays: bool) -> JsonTree:
     return tree
 
 
-def _compact(tree: JsonTree) -> str:
+_STRING_OR_NUMBER: Final = re.compile(r'"(?>[^"\\]++|\\.)*+"|(-?\d[\d.eE+-]*)')
+
+
+def _compact(tree: JsonTree, numbers: Iterator[str]) -> str:
+    """Write a tree without spaces. ``numbers`` has the spellings of its numbers, in their order."""
     if isinstance(tree, JsonObject):
-        return "{" + ",".join([f"{quote_json(k)}:{_compact(v)}" for k, v in tree]) + "}"
+        return "{" + ",".join([f"{quote_json(k)}:{_compact(v, numbers)}" for k, v in tree]) + "}"
     if isinstance(tree, list):
-        return "[" + ",".join(map(_compact, tree)) + "]"
-    return jsonb_canonical(tree)
+        return "[" + ",".join([_compact(each, numbers) for each in tree]) + "]"
+    return jsonb_canonical(tree) if isinstance(tree, str | bool | None) else next(numbers)
 
 
-def _stripping(write: Callable[[JsonTree], str]) -> Reader:
-    return lambda text, in_arrays=False: write(_strip_nulls(parse_json(text), in_arrays=in_arrays))
+def _json_strip_nulls(text: str, in_arrays: bool = False) -> str:  # noqa: FBT001, FBT002
+    numbers = (match[1] for match in _STRING_OR_NUMBER.finditer(text) if match[1])
+    return _compact(_strip_nulls(parse_json(text), in_arrays=in_arrays), numbers)
+
+
+def _jsonb_strip_nulls(text: str, in_arrays: bool = False) -> str:  # noqa: FBT001, FBT002
+    return jsonb_canonical(_strip_nulls(parse_json(text), in_arrays=in_arrays))
 
 
 for _more in ("", ",bool"):
-    _register_reader(f"json_strip_nulls(json{_more})", _stripping(_compact))
-    register(f"jsonb_strip_nulls(jsonb{_more})", _stripping(jsonb_canonical))
+    _register_reader(f"json_strip_nulls(json{_more})", _json_strip_nulls)
+    register(f"jsonb_strip_nulls(jsonb{_more})", _jsonb_strip_nulls)
 
 
 def _pretty(tree: JsonTree, indent: str) -> str:

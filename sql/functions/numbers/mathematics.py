@@ -241,7 +241,7 @@ def _tand(value: float) -> float:
 
 def _cotd(value: float) -> float:
     sign, sine, cosine = _tand_parts(value)
-    result = sign * ((cosine / sine) / _COT_45) if sine else sign * math.inf
+    result = sign * ((cosine / sine) / _COT_45) if sine else sign * math.copysign(math.inf, sine)
     return result if result != 0.0 else 0.0
 
 

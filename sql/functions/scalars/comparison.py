@@ -213,6 +213,8 @@ def _register_comparison(row: OperatorRow) -> None:
         )
     elif left != right and "timestamptz" in (left, right):
         register(key, _with_zone(left, right, test), context=True)
+    elif (left, right) == ("xid", "int4"):
+        register(key, lambda a, b: test(a, b & 0xFFFFFFFF))
     elif left in _NATIVE and right in _NATIVE:
         register(key, test, inline=f"({{0}} {python_name} {{1}})")
     elif left in _KEYS:

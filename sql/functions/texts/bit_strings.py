@@ -15,6 +15,7 @@ from sql.errors import (
     SubstringError,
 )
 from sql.functions.implementation import implements, register
+from sql.functions.numbers.arithmetic import check_int
 from sql.functions.texts.strings import slice_bounds
 from sql.types.scalars.bits import fit_bit, fit_varbit
 
@@ -93,7 +94,7 @@ def _substring_for(value: str, start: int, length: int) -> str:
 def _overlay_for(value: str, placed: str, start: int, length: int) -> str:
     if start <= 0:
         raise SubstringError("negative substring length not allowed")
-    return value[: start - 1] + placed + value[max(start - 1 + length, 0) :]
+    return value[: start - 1] + placed + value[max(check_int(start + length, 4) - 1, 0) :]
 
 
 @implements("overlay(bit,bit,int4)")

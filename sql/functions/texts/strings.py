@@ -26,6 +26,7 @@ from sql.functions.context import (
 )
 from sql.functions.implementation import implements, register
 from sql.functions.inline import inline_global
+from sql.functions.numbers.arithmetic import check_int
 from sql.functions.regex.unicode import pinned
 from sql.functions.texts.long_text import concatenated, repeated
 from sql.functions.texts.trimming import trim_both, trim_left, trim_right
@@ -108,7 +109,7 @@ def _substring_for(value: Any, start: int, length: int) -> Any:
 def _overlay_for(value: Any, placed: Any, start: int, length: int) -> Any:
     if start <= 0:
         raise SubstringError("negative substring length not allowed")
-    after = start - 1 + length
+    after = check_int(start + length, 4) - 1
     return value[: start - 1] + placed + value[max(after, 0) :]
 
 
@@ -135,10 +136,12 @@ def _right(value: str, count: int) -> str:
 
 
 def _padding(context: ExecutionContext, missing: int, fill: str) -> str:
+    if missing <= 0 or not fill:
+        return ""
     _length_too_large(missing)
     if missing > UNCHECKED_CHARACTERS_MAX:
         context.memory.check(missing)
-    return (fill * (missing // len(fill) + 1))[:missing] if missing > 0 and fill else ""
+    return (fill * (missing // len(fill) + 1))[:missing]
 
 
 @implements("lpad(text,int4,text)", "lpad(text,int4)", context=True)
@@ -465,7 +468,16 @@ def _unistr(value: str) -> str:
         raise SqlSyntaxError("invalid Unicode surrogate pair") from None
 
 
-_IDENTIFIER: Final = pinned(r'\s*(?:"((?:[^"]|"")*)"|([^\W\d][\w$]*))\s*(\.|$)')
+# As in SQL, each character beyond ASCII may be part of a name, and keeps its case.
+_NAME: Final = re.compile(
+    r'\s*(?:"((?:[^"]|"")*)"|((?:[A-Za-z_]|[^\0-\x7f])(?:[\w$]|[^\0-\x7f])*))', re.ASCII
+)
+_IDENTIFIER: Final = re.compile(rf"{_NAME.pattern}\s*(\.|$)", re.ASCII)
+
+
+def _name_in(match: re.Match[str]) -> str:
+    quoted = match[1]
+    return match[2].encode().lower().decode() if quoted is None else quoted.replace('""', '"')
 
 
 @implements("parse_ident(text,bool)")
@@ -476,20 +488,18 @@ def _parse_ident(value: str, strict: bool = True) -> ArrayValue:  # noqa: FBT001
         match = _IDENTIFIER.match(value, at)
         if match is None:
             break
-        quoted = match[1]
-        if quoted == "":
+        if match[1] == "":
             raise InvalidParameterValue(
                 f'string is not a valid identifier: "{value}"',
                 detail="Quoted identifier must not be empty.",
             )
-        parts.append(lower(match[2]) if quoted is None else quoted.replace('""', '"'))
+        parts.append(_name_in(match))
         at = match.end()
         if not match[3]:
             return ArrayValue(tuple(parts))
-    loose = pinned(r'\s*(?:"((?:[^"]|"")*)"|([^\W\d][\w$]*))').match(value, at)
+    loose = _NAME.match(value, at)
     if loose is not None and not strict:
-        quoted = loose[1]
-        parts.append(lower(loose[2]) if quoted is None else quoted.replace('""', '"'))
+        parts.append(_name_in(loose))
         return ArrayValue(tuple(parts))
     detail = ""
     if value[at:].lstrip().startswith('"'):

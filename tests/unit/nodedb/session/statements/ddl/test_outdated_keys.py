@@ -108,10 +108,12 @@ def test_version_14_may_have_split_words_otherwise(user, definition, is_outdated
         ("(s) WHERE s !~ ALL ('{z,(?i)i}')", True),
         ("(s) WHERE s ~ ANY (ARRAY['^x', 'z'])", False),
         ("(regexp_replace(s, 'x', '', 'gi'))", True),
+        ("(parse_ident(s))", True),
+        ("((json_strip_nulls(s::json) ->> 'a'))", True),
         ("(regexp_replace(s, '\\D', '', 'g'), substring(s, 1, 2)) WHERE s ~ '^x'", False),
     ],
 )
-def test_version_21_had_other_letters_and_turkish_cases(user, definition, is_outdated) -> None:
+def test_version_21_had_other_letters_cases_and_spellings(user, definition, is_outdated) -> None:
     hold(user, 21)
     user.run(f"""DROP TABLE t; CREATE EXTENSION pg_trgm; CREATE TABLE w (s text);
         CREATE INDEX earlier ON w {definition}""")
