@@ -6,8 +6,7 @@ the same. A case is made from (seed, number) alone. By hand:
 
     python -m tests.fuzz.functions --count 100000 [--seed 7] [--only NAME]
 
-An internal error (XX000) is always a defect. Some other differences remain, so a search compares
-them with those of the commit before.
+``functions_known`` lists the differences that are expected. Any other one fails the run.
 """
 
 import argparse
@@ -15,6 +14,7 @@ import re
 import sys
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -25,6 +25,7 @@ import psycopg
 from psycopg import pq
 
 from tests.fuzz.edge_value_table import RANGES, STAND_INS, VALUES, has_values, literal
+from tests.fuzz.functions_known import KNOWN, Known
 from tests.fuzz.sql_servers import newer_server, postgres_server, why_no_postgres
 from tests.fuzz.wire_run import Limits, case_random
 from tests.lib.node_process import running
@@ -56,7 +57,7 @@ _OWN_ANSWERS: Final = re.compile(
     r"|timezone|tablespace|relation|table_size|indexes|total|database|sequence|export|xact|visible"
     r"|snapshot|describe|identify|options|event|extension|partition|replication|collation_actual"
     r"|column_compression|column_size|input_error|encoding_max|import|logical|jit|basetype|filenode"
-    r"|trigger_depth|client|nextoid|settings|ddl|mcv|ndistinct|dependencies)"
+    r"|trigger_depth|backend_pid|client|nextoid|settings|ddl|mcv|ndistinct|dependencies)"
     r"|^(now|current_|session_user|user|version|inet_(client|server)|txid_|statement_timestamp"
     r"|transaction_timestamp|row_security|amvalidate|obj_description|shobj|col_description"
     r"|database_to_xml|schema_to_xml|table_to_xml|query_to_xml|cursor_to_xml"
@@ -66,9 +67,10 @@ _OWN_ANSWERS: Final = re.compile(
     # How a hash comes about is nobody's business but the index's.
     r"|^(hash|jsonb_hash|timestamp_hash|time_hash|timetz_hash|interval_hash|uuid_hash|pg_lsn_hash)"
 )
-# They return what memcmp or strcoll returns, of which C defines only the sign.
-_BY_THE_C_LIBRARY: Final = re.compile(
-    r"(bit|varbit|bpchar|bytea|uuid_|network_|bt(name|text){1,2}|bt(text|bpchar)_pattern_)cmp"
+# They return what memcmp, strcoll or a subtraction gives, of which only the sign has a meaning.
+_OF_A_SIGN: Final = re.compile(
+    r"(bit|varbit|bpchar|bytea|uuid_|network_|btoidvector|bt(name|text){1,2}"
+    r"|bt(text|bpchar)_pattern_)cmp"
 )
 _FLOAT: Final = re.compile(rb"-?\d+(?:\.\d+)?(?:e[+-]?\d+)?")
 _FLOAT_OIDS: Final = frozenset((700, 701, 1021, 1022))
@@ -220,7 +222,7 @@ def statement_of(rng: Random, call: Call) -> str:
 def _written(call: Call, values: list[str]) -> str:
     if call.kind != "operator":
         text = f'pg_catalog."{call.name}"({", ".join(values)})'
-        return f"sign({text})" if _BY_THE_C_LIBRARY.fullmatch(call.name) else text
+        return f"sign({text})" if _OF_A_SIGN.fullmatch(call.name) else text
     if len(values) == 1:
         return f"{call.name} {values[0]}"
     return f"{values[0]} {call.name} {values[1]}"
@@ -260,26 +262,50 @@ def difference(expected: Outcome, got: Outcome) -> str:
     return "another type" if expected[1] != got[1] else "another value"
 
 
+def cause_of(name: str, text: str, expected: Outcome, got: Outcome) -> Known | None:
+    """Return the known cause of a difference. An internal error or another type has none."""
+    if difference(expected, got) in ("internal error", "another type"):
+        return None
+    words = f"{name}: {text}", _in_words(expected), _in_words(got)
+    return next((known for known in KNOWN if known.explains(*words)), None)
+
+
+def _in_words(outcome: Outcome) -> str:
+    status, head, body = outcome
+    if status == "error":
+        return f"{head} {body}"
+    values = (b"NULL" if value is None else value for row in body for value in row)
+    return "rows: " + b"|".join(values).decode(errors="backslashreplace")
+
+
+def _may_18_overrule(expected: Outcome, got: Outcome) -> bool:
+    """Tell whether 15 has an error, or the node refuses a value as 18 may have learnt to."""
+    return expected[0] == "error" or (got[0] == "error" and str(got[1]).startswith("22"))
+
+
 @dataclass
 class Report:
     """What a run found: for every function and kind of difference its first statement."""
 
     done: int = 0
     accepted: int = 0
+    known: Counter[Known] = field(default_factory=Counter)
     found: dict[tuple[str, str], str] = field(default_factory=dict)
 
     def text(self) -> str:
         """Return the findings to read."""
         head = (
-            f"{self.done} calls, {self.accepted} accepted by PostgreSQL, {len(self.found)} differ"
+            f"{self.done} calls, {self.accepted} accepted by PostgreSQL,"
+            f" {self.known.total()} expected differences, {len(self.found)} unexplained"
         )
-        return "\n".join([head, *(text for _, text in sorted(self.found.items()))])
+        known = (f"* {count} times: {each.reason}" for each, count in self.known.most_common())
+        return "\n".join([head, *known, *(text for _, text in sorted(self.found.items()))])
 
 
 def run_functions(
     node_dsn: str, postgres_dsn: str, seed: int, limits: Limits, only: str = "", newer_dsn: str = ""
 ) -> Report:
-    """Compare calls; each is named by its seed and number. 18 may overrule an error of 15."""
+    """Compare calls; each is named by its seed and number."""
     newer = Side(newer_dsn) if newer_dsn else None
     postgres, node = Side(postgres_dsn), Side(node_dsn)
     report = Report()
@@ -298,9 +324,12 @@ def run_functions(
             got = node.ask(text)
             report.done += 1
             report.accepted += expected[0] == "ok"
-            if newer and expected[0] == "error" and expected != got == newer.ask(text):
+            kind = difference(expected, got)
+            if not kind or (newer and _may_18_overrule(expected, got) and got == newer.ask(text)):
                 continue
-            if kind := difference(expected, got):
+            if known := cause_of(name, text, expected, got):
+                report.known[known] += 1
+            else:
                 shown = f"{name}: {kind} (seed {seed}, case {number})\n    {text}"
                 shown += f"\n    PostgreSQL {expected!r:.400}\n    node       {got!r:.400}"
                 report.found.setdefault((name, kind), shown)
@@ -315,6 +344,7 @@ def main(arguments: list[str] | None = None) -> int:
     parser = argparse.ArgumentParser(prog="tests.fuzz.functions", description=__doc__)
     parser.add_argument("--seed", type=int, default=None, help="default: from the clock")
     parser.add_argument("--count", type=int, default=10_000)
+    parser.add_argument("--from", type=int, default=0, dest="first", help="the first case")
     parser.add_argument("--seconds", type=float, default=1e9)
     parser.add_argument("--only", default="", help="a regular expression for signatures")
     parser.add_argument("--findings", type=Path, default=Path("build/fuzz-functions.txt"))
@@ -323,7 +353,7 @@ def main(arguments: list[str] | None = None) -> int:
         parser.error(why)
     seed = time.time_ns() % (1 << 32) if parsed.seed is None else parsed.seed
     print(f"seed {seed}", flush=True)
-    limits = Limits(seconds=parsed.seconds, count=parsed.count)
+    limits = Limits(seconds=parsed.seconds, count=parsed.count, first=parsed.first)
     with (
         tempfile.TemporaryDirectory() as folder,
         running(Path(folder) / "store") as node,
