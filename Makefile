@@ -222,9 +222,8 @@ sim: setup ## Simulated clusters; RUNS=100 FROM=1 JOBS=1, or SEED=42; WORLD=tran
 .PHONY: search
 search: SECONDS = 240
 search: JOBS = 2
-search: setup ## New seeds of simulations and fuzzers; SEED=commits SECONDS=240 JOBS=2 BASE=HEAD~1
-	$(BIN)/python -m tests.search --seed $(or $(SEED),$$(git rev-list --count HEAD)) --seconds $(SECONDS) --jobs $(JOBS) \
-		--base $(or $(BASE),HEAD~1) $(ARGS)
+search: setup ## New seeds of simulations and fuzzers; SEED=commits SECONDS=240 JOBS=2
+	$(BIN)/python -m tests.search --seed $(or $(SEED),$$(git rev-list --count HEAD)) --seconds $(SECONDS) --jobs $(JOBS) $(ARGS)
 
 golden: setup ## Record the golden scripts again, then show what changed
 	GOLDEN_REWRITE=1 $(PYTEST) tests/golden tests/unit/sql || true

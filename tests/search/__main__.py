@@ -2,32 +2,23 @@
 
 import argparse
 import sys
-import tempfile
 from contextlib import closing
-from functools import partial
-from pathlib import Path
 
-from tests.lib.repository import ROOT
-from tests.search import base, report
+from tests.search import report
 from tests.search.choice import KINDS, trials_of
 from tests.search.search import Search, has_passed
-from tests.search.trial import Tree
 
 
 def _options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(prog="python -m tests.search", description=__doc__)
     parser.add_argument("--seed", type=int, required=True, help="the number that chooses trials")
-    parser.add_argument("--seconds", type=float, default=240, help="no trial begins after them")
+    parser.add_argument("--seconds", type=float, default=240, help="the budget")
     parser.add_argument("--jobs", type=int, default=2, help="how many trials run at a time")
-    parser.add_argument("--base", default="HEAD~1", help="the commit before the change")
     parser.add_argument("--only", action="append", choices=KINDS, help="may be repeated")
     parser.add_argument("--list", action="store_true", help="print the trials, and run nothing")
     options = parser.parse_args()
     if options.seed < 0 or options.jobs < 1:
         parser.error("--seed must be at least 0, and --jobs at least 1")
-    options.commit = base.resolve(ROOT, options.base)
-    if not options.commit:
-        parser.error(f"this clone has no commit {options.base}")
     return options
 
 
@@ -37,15 +28,12 @@ def main() -> int:
     if options.list:
         print(*(trial.command for trial in trials), sep="\n")
         return 0
-    print(f"search {options.seed}: {len(trials)} trials, base {options.commit}", flush=True)
+    print(f"search {options.seed}: {len(trials)} trials", flush=True)
     results = []
-    with tempfile.TemporaryDirectory(prefix="nodedb-base-") as folder:
-        export = partial(base.export, ROOT, options.commit, Path(folder))
-        search = Search(Tree(ROOT, Path(sys.executable)), export)
-        with closing(search.run(trials, options.seconds, options.jobs)) as coming:
-            for result in coming:
-                print(report.describe(result), flush=True)
-                results.append(result)
+    with closing(Search().run(trials, options.seconds, options.jobs)) as coming:
+        for result in coming:
+            print(report.describe(result), flush=True)
+            results.append(result)
     print("", *report.summary(trials, results), sep="\n")
     return 0 if has_passed(results) else 1
 

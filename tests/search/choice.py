@@ -3,7 +3,7 @@
 import re
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from itertools import chain, zip_longest
+from itertools import chain, islice, zip_longest
 from pathlib import Path
 
 from tests.isolation.postgresql import BINARIES
@@ -18,41 +18,83 @@ SEEDS_OF_A_SEARCH = 10_000
 """Search N has the seeds from 10,000 (N + 1) on. Lower ones are left to the tests."""
 MIXED_PLANS, WORLDS_OF_A_SEARCH, PROPERTY_TURNS = 6, 6, 3
 SEEDS_OF_A_WORLD = 3
-ATTEMPTS_ON_BASE = 4
-"""For trials whose course depends on the code, so that the same seed does something else there."""
 
 _15, _18 = BINARIES / "postgres", postgres_18.FOLDER / "postgres"
 _WIRE = r"^(?:--generator \w+|decoders), seed \d+, case \d+|\.Unhealthy: \D*"
 _WHOLE = r"^(FAILED) seed \d+, logs in|^(the conductor died)$|^\S+ (has logged):$"
-"""The last two may come without an exception, and any failure of the base would then match."""
+"""The last two may come without an exception."""
 _GLOBE = r"(area|azimuth|cover\w+|distance|knn|dwithin|intersects|length|project)\(geography"
 _SHOWN = "--findings=/dev/stdout"
+_ALONE = r"--from=\1 --count=1"
+_NAMED_BY_OPTIONS = r"--from (\d+) --count 1\b", _ALONE
+_NAMED_BY_NUMBER = r"seed \d+, case (\d+)", _ALONE
 
 
-def _fuzzer(kind: str, words: str, cost: float, finding: str, *needs: Path, **more: str) -> Trial:
-    return Trial(kind, ("-m", *f"tests.fuzz.{words}".split()), finding, cost, needs, **more)
+def _fuzzer(
+    kind: str,
+    words: str,
+    cost: float,
+    finding: str,
+    *needs: Path,
+    case: tuple[str, str] | None = None,
+) -> Trial:
+    return Trial(kind, ("-m", *f"tests.fuzz.{words}".split()), finding, cost, needs, case=case)
 
 
+_WHOLE_NODES = Trial("whole", ("-m", "tests.simulation.whole.run"), _WHOLE, 40)
+_WORLDS = Trial(
+    "worlds",
+    ("-m", "tests.simulation.run"),
+    *(r"^seed \d+ failed$", 7),
+    case=(r"^seed (\d+) failed$", r"--from=\1 --runs=1"),
+)
+_PROPERTIES = Trial("properties", ("-m", "tests.search.properties"), r"^FAILED (\S+)", 30)
 _SQL = _fuzzer(
     "sql",
     f"run --generator=sql --count=800 --seconds=inf {_SHOWN}",
     *(35, r"^## .*|--from \d+ --count 1", _15, _18),
+    case=_NAMED_BY_OPTIONS,
 )
 _PLANS = _fuzzer("plans", "plans --count=750", 25, r"^(?:WRONG|MORE|EXCEPTED) .*\n.*", _15)
 _OTHER_FUZZERS = (
-    _fuzzer("compiled", "compiled --count=250", 12, r"^case \d+ of seed \d+"),
+    _fuzzer(
+        "compiled",
+        "compiled --count=250",
+        *(12, r"^case \d+ of seed \d+"),
+        case=(r"^case (\d+) of seed", _ALONE),
+    ),
     _fuzzer("predicates", "predicates --count=600", 13, r"^(?:wrong|missed): .*", _15),
     _fuzzer(
         "functions",
         f"functions --count=3000 {_SHOWN}",
         *(35, r"^(.*) \(seed \d+, case \d+\)$", _15, _18),
-        tolerated=": (refused|accepted|another (SQLSTATE|message|type|value))$",
+        case=_NAMED_BY_NUMBER,
     ),
-    _fuzzer("bytes", "run --generator=bytes --count=2000 --seconds=inf", 10, _WIRE),
-    _fuzzer("policies", "policies --count=600", 14, r"^--seed \d+ --from \d+ --count 1\n.*", _15),
+    _fuzzer(
+        "bytes",
+        "run --generator=bytes --count=2000 --seconds=inf",
+        *(10, _WIRE),
+        case=_NAMED_BY_NUMBER,
+    ),
+    _fuzzer(
+        "policies",
+        "policies --count=600",
+        *(14, r"^--seed \d+ --from \d+ --count 1\n.*", _15),
+        case=_NAMED_BY_OPTIONS,
+    ),
     _fuzzer("dumps", "dumps --count=100", 15, r"^(?:CREATE|ALTER|\w+: ERROR:) .*", _15),
-    _fuzzer("sessions", "sessions --count=40", 25, r"^session \d+ differs from .*", _18),
-    _fuzzer("joins", "joins --count=500", 14, r"^--seed \d+ --from \d+ --count 1\n.*\n.*", _15),
+    _fuzzer(
+        "sessions",
+        "sessions --count=40",
+        *(25, r"^session \d+ differs from .*|(?<=^    )(?:expected|got) .*", _18),
+        case=(r"^session (\d+) differs from", _ALONE),
+    ),
+    _fuzzer(
+        "joins",
+        "joins --count=500",
+        *(14, r"^--seed \d+ --from \d+ --count 1\n.*\n.*", _15),
+        case=_NAMED_BY_OPTIONS,
+    ),
     # Of the calls that make shapes, about one in 3,000 differs for a cause that has no name yet.
     _fuzzer(
         "postgis",
@@ -60,10 +102,23 @@ _OTHER_FUZZERS = (
         *(15, r"^differs: .*", _15, postgis.CONTROL_FILE),
     ),
     _fuzzer("native", "native --seconds=0.5", 8, r"^RuntimeError: .*"),
-    _fuzzer("strategies", "strategies --count=250", 12, r"^--seed \d+ --from .*\n.*\n.*", _15),
-    _fuzzer("messages", "run --generator=messages --count=1000 --seconds=inf", 10, _WIRE),
+    _fuzzer(
+        "strategies",
+        "strategies --count=250",
+        *(12, r"^--seed \d+ --from .*\n.*\n.*", _15),
+        case=(r"--from (\d+) --count 1 --only (\d+)", rf"{_ALONE} --only=\2"),
+    ),
+    _fuzzer(
+        "messages",
+        "run --generator=messages --count=1000 --seconds=inf",
+        *(10, _WIRE),
+        case=_NAMED_BY_NUMBER,
+    ),
 )
-KINDS = ("whole", "worlds", "properties", "sql", "plans", *(each.kind for each in _OTHER_FUZZERS))
+KINDS = {
+    each.kind: each for each in (_WHOLE_NODES, _WORLDS, _PROPERTIES, _SQL, _PLANS, *_OTHER_FUZZERS)
+}
+"""Of each kind, a trial that still lacks its seed."""
 
 
 def seeds_of(number: int) -> range:
@@ -85,22 +140,18 @@ def _turn(items: Sequence, number: int, count: int) -> list:
     return [items[(number * count + place) % len(items)] for place in range(count)]
 
 
+def _with(trial: Trial, *words: str, **changes: object) -> Trial:
+    return replace(trial, arguments=(*trial.arguments, *words), **changes)
+
+
 def _whole(number: int, seeds: Iterator[int]) -> Iterator[Trial]:
-    module = "-m", "tests.simulation.whole.run"
     for plan in whole_plans.choose_plans(seeds, number, MIXED_PLANS):
-        schedules = (replace(plan, schedule=each) for each in range(ATTEMPTS_ON_BASE))
-        yield Trial(
-            "whole",
-            (*module, *plan.options()),
-            _WHOLE,
-            whole_plans.cost(plan),
-            covers=tuple(whole_plans.features(plan)),
-            on_base=tuple((*module, *each.options(spelled_out=True)) for each in schedules),
-        )
+        covers = tuple(whole_plans.features(plan))
+        yield _with(_WHOLE_NODES, *plan.options(), cost=whole_plans.cost(plan), covers=covers)
 
 
-def _seeded(fuzzer: Trial, seed: int, *options: str) -> Trial:
-    return replace(fuzzer, arguments=(*fuzzer.arguments, f"--seed={seed}", *options))
+def _seeded(trial: Trial, seed: int, *options: str) -> Trial:
+    return _with(trial, f"--seed={seed}", *options)
 
 
 def _planner(number: int, seeds: Iterator[int]) -> Iterator[Trial]:
@@ -122,11 +173,9 @@ def _cheap(number: int, seeds: Iterator[int]) -> Iterator[Trial]:
 
 
 def _world(name: str, seeds: Iterator[int]) -> Trial:
-    firsts = [next(seeds) for _ in range(ATTEMPTS_ON_BASE * SEEDS_OF_A_WORLD)][::SEEDS_OF_A_WORLD]
-    words = "-m", "tests.simulation.run", f"--world={name}", f"--runs={SEEDS_OF_A_WORLD}"
-    attempts = tuple((*words, f"--from={first}") for first in firsts)
-    finding = r"^seed \d+ (failed)$"
-    return Trial("worlds", attempts[0], finding, 7, covers=(("worlds", name),), on_base=attempts)
+    first, *_ = islice(seeds, SEEDS_OF_A_WORLD)
+    options = f"--world={name}", f"--runs={SEEDS_OF_A_WORLD}", f"--from={first}"
+    return _with(_WORLDS, *options, covers=(("worlds", name),))
 
 
 def property_files() -> list[str]:
@@ -140,8 +189,4 @@ def property_files() -> list[str]:
 
 def _properties(number: int, seeds: Iterator[int]) -> Trial:
     files = property_files()[number % PROPERTY_TURNS :: PROPERTY_TURNS]
-    attempts = tuple(
-        ("-m", "tests.search.properties", f"--seed={next(seeds)}", *files)
-        for _ in range(ATTEMPTS_ON_BASE)
-    )
-    return Trial("properties", attempts[0], r"^FAILED (\S+)", 30, on_base=attempts)
+    return _seeded(_PROPERTIES, next(seeds), *files)

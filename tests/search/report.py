@@ -4,8 +4,9 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 
-from tests.search.search import Result, Verdict, has_passed
-from tests.search.trial import Trial
+from tests.search.expected_failures import ExpectedFailure
+from tests.search.search import Result, has_passed
+from tests.search.trial import HANG, Trial
 
 _LINES_AT_EACH_END = 80
 _COUNTED = ("faults", "operations")
@@ -13,8 +14,9 @@ _COUNTED = ("faults", "operations")
 
 
 def describe(result: Result) -> str:
-    line = f"{result.verdict.value} ({result.cpu_seconds:.0f} s): {result.trial.command}"
-    if result.verdict is Verdict.PASSED:
+    verdict = "passed" if result.has_passed else "FAILED"
+    line = f"{verdict} ({result.outcome.cpu_seconds:.0f} s): {result.trial.command}"
+    if result.has_passed:
         return line
     lines = result.outcome.output.splitlines()
     if len(lines) > 2 * _LINES_AT_EACH_END:
@@ -26,7 +28,7 @@ def summary(trials: Sequence[Trial], results: Sequence[Result]) -> Iterator[str]
     counts, seconds, covered = Counter(), Counter(), defaultdict(set)
     for result in results:
         counts[result.trial.kind] += 1
-        seconds[result.trial.kind] += result.cpu_seconds
+        seconds[result.trial.kind] += result.outcome.cpu_seconds
         for topic, name in result.trial.covers:
             if topic not in _COUNTED or re.search(rf"\b[1-9]\d* {name}\b", result.outcome.output):
                 covered[topic].add(name)
@@ -34,12 +36,25 @@ def summary(trials: Sequence[Trial], results: Sequence[Result]) -> Iterator[str]
         yield f"{kind}: {counts[kind]} of {planned} trials, {seconds[kind]:.0f} s of processor time"
     for topic, names in sorted(covered.items()):
         yield f"covered {topic}: {', '.join(sorted(names))}"
-    for result in results:
-        if result.verdict is not Verdict.PASSED:
-            yield f"{result.verdict.value}: {result.reason}\n    repeat: {result.trial.command}"
-    verdicts = Counter(result.verdict for result in results)
+    failed = [result for result in results if not result.has_passed]
+    for result in failed:
+        yield from _failure(result)
     yield (
-        f"search {'passed' if has_passed(results) else 'FAILED'}: {verdicts[Verdict.PASSED]} passed,"
-        f" {verdicts[Verdict.FAILED]} failed, {verdicts[Verdict.OLDER]} older faults to fix next,"
+        f"search {'passed' if has_passed(results) else 'FAILED'}:"
+        f" {len(results) - len(failed)} passed, {len(failed)} failed,"
         f" {len(trials) - len(results)} beyond the budget; {seconds.total():.0f} s of processor time"
     )
+
+
+def _failure(result: Result) -> Iterator[str]:
+    yield f"FAILED: {result.trial.command}"
+    if result.outcome.status is None:
+        yield f"    {HANG}"
+    elif not result.findings:
+        last_line = result.outcome.output.strip().rpartition("\n")[2]
+        yield f"    it has ended without a finding: {last_line}"
+    else:
+        yield "    Fix it, or add this with its reason to tests/search/expected_failures.py:"
+        for each in result.cases or (result,):
+            findings = tuple(sorted(each.findings))
+            yield f"    {ExpectedFailure(each.trial.kind, each.trial.command, findings, '')!r},"

@@ -80,20 +80,27 @@ def test_a_search_takes_about_eight_minutes_and_its_first_half_is_varied(searche
         assert first.keys() > {"sql", "plans", "worlds", "properties"}
 
 
-def test_the_base_gets_a_plan_spelled_out_and_other_schedules_of_it(searches):
-    trial = next(each for each in searches[0] if each.kind == "whole")
-    same, other, *_ = trial.on_base
-    assert any(word.startswith("--workloads=") for word in same)
-    assert other == (*same, "--schedule=1")
-
-
 @pytest.mark.parametrize("text", ["the conductor died", "n1 has logged:\nbackground task failed"])
-def test_another_failure_of_whole_nodes_excuses_none_without_an_exception(searches, text):
-    pattern = next(trial.finding for trial in searches[0] if trial.kind == "whole")
-    raised = 'at 1.0 s: Traceback\n  File "a.py", line 1, in check\nAssertionError: a lost write'
-    today, before = (
-        Outcome(1, f"FAILED seed 1, logs in here\n{each}\n").findings(pattern)
-        for each in (text, raised)
+def test_a_failure_of_whole_nodes_without_an_exception_has_a_finding_of_its_own(text):
+    plain, named = (
+        Outcome(1, f"FAILED seed 1, logs in here\n{each}\n").findings(KINDS["whole"].finding)
+        for each in ("", text)
     )
-    assert before
-    assert today - before
+    assert plain < named
+
+
+@pytest.mark.parametrize(
+    ("kind", "output", "options"),
+    [
+        ("worlds", "seed 8 failed", "--from=8 --runs=1"),
+        ("sql", "(python -m tests.fuzz.run --seed 5 --from 8 --count 1)", "--from=8 --count=1"),
+        ("compiled", "case 8 of seed 5", "--from=8 --count=1"),
+        ("functions", "abs(int4): refused (seed 5, case 8)", "--from=8 --count=1"),
+        ("sessions", "session 8 differs from PostgreSQL:", "--from=8 --count=1"),
+        ("strategies", "--seed 5 --from 8 --count 1 --only 3", "--from=8 --count=1 --only=3"),
+    ],
+)
+def test_a_failing_case_can_run_alone(kind, output, options):
+    (case,) = KINDS[kind].cases_in(f"seed 5\n{output}\n{output}\n")
+    assert case.command.endswith(f" {options}")
+    assert case.command.count("--count=") <= 1

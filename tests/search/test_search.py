@@ -1,21 +1,19 @@
-"""A search's verdicts, with small programs as trials and a repository of one commit as the base."""
+"""A search's verdicts, with small programs as trials."""
 
 import itertools
 import select
 import socket
-import subprocess
-import sys
 import threading
-from pathlib import Path
+from dataclasses import replace
 
 import pytest
 
-from tests.search import base, report
-from tests.search.search import Search, Verdict, has_passed
-from tests.search.trial import Outcome, Tree, Trial
+from tests.search import report
+from tests.search.expected_failures import ExpectedFailure
+from tests.search.search import Search, has_passed
+from tests.search.trial import Outcome, Trial
 
-PYTHON = Path(sys.executable)
-TRIAL = Trial("fake", ("-S", "runner.py"), r"^found .*", 1)
+FINDING = r"^found .*"
 PASSES = ""
 
 
@@ -23,133 +21,104 @@ def finds(*names):
     return "".join(f"print('found {name}')\n" for name in names) + "raise SystemExit(1)"
 
 
-def raises(message):
-    return f"print('found it'); raise ValueError('{message}')"
+def trial_of(program, *options, **changes):
+    return replace(Trial("fake", ("-S", "-c", program, *options), FINDING, 1), **changes)
 
 
-def tree_with(folder, program):
-    folder.mkdir()
-    (folder / "runner.py").write_text(program)
-    return Tree(folder, PYTHON)
+def search(*trials, seconds=100, patience=100):
+    results = list(Search(lambda _: patience).run(trials, seconds, 1))
+    return has_passed(results), "\n".join(report.summary(trials, results))
 
 
-@pytest.fixture
-def search(tmp_path):
-    def search(today, before, trial=TRIAL, patience=100):
-        tree, older = tree_with(tmp_path / "today", today), tree_with(tmp_path / "base", before)
-        results = list(Search(tree, lambda: older, lambda _: patience).run([trial], 100, 1))
-        return results, "\n".join(report.summary([trial], results))
-
-    return search
+def entries_in(summary):
+    lines = (line.strip() for line in summary.splitlines())
+    names = {"ExpectedFailure": ExpectedFailure}
+    return [eval(line, names)[0] for line in lines if line.startswith("ExpectedFailure(")]
 
 
-def test_a_trial_that_passes_does_not_ask_the_base(search):
-    results, summary = search(PASSES, finds("a"))
-    assert has_passed(results)
-    assert "search passed: 1 passed, 0 failed, 0 older faults" in summary
+def test_a_search_passes_if_its_trials_do():
+    is_passed, summary = search(trial_of(PASSES))
+    assert is_passed
+    assert "search passed: 1 passed, 0 failed" in summary
 
 
-@pytest.mark.parametrize(
-    ("today", "before"),
-    [
-        (finds("a"), finds("a")),
-        (finds("a"), finds("a", "b")),
-        (raises("row 17 is lost"), raises("row 4 is lost")),
-    ],
-)
-def test_an_older_fault_is_reported_and_passes(search, today, before):
-    results, summary = search(today, before)
-    assert has_passed(results)
-    assert "OLDER FAULT: the base fails in the same way\n    repeat: python -S runner.py" in summary
+def test_one_finding_fails_a_search_which_prints_the_entry_for_it():
+    failing = trial_of(finds("b", "a"))
+    is_passed, summary = search(trial_of(PASSES), failing)
+    assert not is_passed
+    assert "search FAILED: 1 passed, 1 failed" in summary
+    assert entries_in(summary) == [("fake", failing.command, ("found a", "found b"), "")]
 
 
 @pytest.mark.parametrize(
-    ("today", "before", "reason"),
+    ("program", "last_line"),
     [
-        (finds("a"), PASSES, "the base passes"),
-        (finds("a", "b"), finds("a"), "the base fails too, but without ['found b']"),
-        (raises("a row is lost"), raises("a lock is held"), "the base fails too, but without"),
-        (finds("a"), "print('found a'); import absent", "the base cannot run it: ModuleNotFound"),
-        (finds("a"), "print('found a'); raise SystemExit(2)", "the base cannot run it"),
-        (finds("a"), "raise OSError('no server')", "the base cannot run it: OSError"),
-        ("raise OSError('no server')", "raise OSError('no server')", "it has ended without"),
+        ("print('found a'); import absent", "ModuleNotFoundError"),
+        ("print('found a'); raise SystemExit(2)", "found a"),
+        ("raise OSError('no server')", "OSError: no server"),
     ],
 )
-def test_any_other_failure_fails(search, today, before, reason):
-    results, summary = search(today, before)
-    assert not has_passed(results)
-    assert f"FAILED: {reason}" in summary
-    assert "repeat: python -S runner.py" in summary
+def test_a_runner_that_breaks_fails_and_cannot_be_listed(program, last_line):
+    is_passed, summary = search(trial_of(program))
+    assert not is_passed
+    assert f"it has ended without a finding: {last_line}" in summary
+    assert not entries_in(summary)
+
+
+def test_a_hang_fails_and_cannot_be_listed():
+    is_passed, summary = search(trial_of("import signal; signal.pause()"), patience=0)
+    assert not is_passed
+    assert "it hangs" in summary
+    assert not entries_in(summary)
 
 
 @pytest.mark.parametrize(
-    ("today", "before", "verdict"),
+    ("condition", "listed"),
     [
-        ("small", "small", Verdict.PASSED),
-        ("grave", "grave", Verdict.OLDER),
-        ("small", "other", Verdict.FAILED),
+        ("n in (2, 5)", {"--cases=2": ("found 2",), "--cases=5": ("found 5",)}),
+        ("n == 2 or n == 5 and 4 in cases", {"--cases=123456": ("found 2", "found 5")}),
+        ("n > 2", {"--cases=123456": ("found 3", "found 4", "found 5", "found 6")}),
     ],
 )
-def test_todays_runner_tells_tolerated_findings_on_the_base(tmp_path, today, before, verdict):
-    trial = Trial("fake", TRIAL.arguments, TRIAL.finding, 1, tolerated="small")
-    runner = f"import sys; print('found', {before!r} if 'older' in sys.executable else {today!r}); sys.exit(1)"
-    tree, older = tree_with(tmp_path / "today", runner), Tree(tmp_path, tmp_path / "older")
-    older.python.symlink_to(PYTHON.resolve())
-    (result,) = Search(tree, lambda: older).run([trial], 100, 1)
-    assert result.verdict is verdict
+def test_a_few_cases_are_listed_singly_if_each_fails_by_itself(condition, listed):
+    program = (
+        "import sys; (option,) = sys.argv[1:]; cases = list(map(int, option[8:]))\n"
+        f"sys.exit(any([print('found', n) or 1 for n in cases if {condition}]))"
+    )
+    _, summary = search(trial_of(program, "--cases=123456", case=(r"^found (\d)", r"--cases=\1")))
+    assert {each.command.split()[-1]: each.findings for each in entries_in(summary)} == listed
 
 
-def test_the_base_gets_each_of_a_trials_attempts(search):
-    attempts = tuple(("-S", "runner.py", schedule) for schedule in "012")
-    trial = Trial("fake", TRIAL.arguments, TRIAL.finding, 1, on_base=attempts)
-    before = "import sys\nif sys.argv[1] == '2': print('found a'); sys.exit(1)"
-    (result,), _ = search(finds("a"), before, trial)
-    assert result.verdict is Verdict.OLDER
-
-
-def test_a_hang_fails(tmp_path):
-    tree = tree_with(tmp_path / "today", "import signal; signal.pause()")
-    older, limits = tree_with(tmp_path / "base", PASSES), iter((0, 100))
-    results = list(Search(tree, lambda: older, lambda _: next(limits)).run([TRIAL], 100, 1))
-    assert not has_passed(results)
-    assert results[0].reason == "it hangs; the base passes"
-
-
-def test_no_child_outlives_its_trial(tmp_path):
+def test_no_child_outlives_its_trial():
     with socket.create_server(("127.0.0.1", 0)) as server:
         program = (
             f"import os, signal, socket; s = socket.create_connection({server.getsockname()})\n"
             "os.fork() or signal.pause()"
         )
-        tree = tree_with(tmp_path / "today", program)
-        assert tree.run(TRIAL.arguments, 100, threading.Event()).status == 0
+        assert trial_of(program).run(100, threading.Event()).status == 0
         with server.accept()[0] as connection:
             assert select.select([connection], [], [], 60)[0]
             assert connection.recv(1) == b""
 
 
 def test_a_missing_program_fails_even_beyond_the_budget(tmp_path):
-    trial = Trial("fake", TRIAL.arguments, TRIAL.finding, 1, needs=(tmp_path / "postgres",))
-    (result,) = Search(tree_with(tmp_path / "today", PASSES), pytest.fail).run([trial], 0, 1)
-    assert result.verdict is Verdict.FAILED
-    assert result.reason == f"it needs {tmp_path}/postgres"
+    is_passed, summary = search(trial_of(PASSES, needs=(tmp_path / "postgres",)), seconds=0)
+    assert not is_passed
+    assert f"it needs {tmp_path}/postgres" in summary
 
 
-@pytest.mark.parametrize(("seconds", "count"), [(0, 0), (2.5, 2), (100, 4)])
-def test_the_budget_cuts_the_list_short(tmp_path, seconds, count):
-    trials = [Trial(kind, TRIAL.arguments, TRIAL.finding, 1) for kind in "abcd"]
-    search = Search(tree_with(tmp_path / "today", PASSES), pytest.fail)
-    results = list(search.run(trials, seconds, 1, clock=itertools.count().__next__))
-    assert {result.trial for result in results} == set(trials[:count])
-    assert has_passed(results) == bool(count)
-    assert f"{4 - count} beyond the budget" in list(report.summary(trials, results))[-1]
+@pytest.mark.parametrize(("seconds", "kinds"), [(0, ""), (3.5, "a"), (4.5, "ac"), (100, "abcd")])
+def test_a_trial_begins_only_if_its_cost_fits_the_budget(seconds, kinds):
+    trials = [trial_of(PASSES, kind=kind, cost=9 if kind == "b" else 1) for kind in "abcd"]
+    results = list(Search().run(trials, seconds, 1, clock=itertools.count().__next__))
+    assert {result.trial.kind for result in results} == set(kinds)
+    assert has_passed(results) == bool(kinds)
+    assert f"{4 - len(kinds)} beyond the budget" in list(report.summary(trials, results))[-1]
 
 
-def test_only_the_faults_that_have_struck_count_as_covered(search):
+def test_only_the_faults_that_have_struck_count_as_covered():
     covers = ("faults", "kill"), ("faults", "cut"), ("workloads", "bank")
-    _, summary = search(
-        "print('2 kill')", PASSES, Trial("fake", TRIAL.arguments, "", 1, (), covers)
-    )
+    _, summary = search(trial_of("print('2 kill')", covers=covers))
     assert "covered faults: kill\ncovered workloads: bank\n" in summary
 
 
@@ -158,30 +127,7 @@ def test_exceptions_in_a_group_are_findings():
         'found it\n    |   File "a.py", line 3, in check\n    |     assert not lost\n'
         "    | AssertionError: 0x7f3a has lost 12 rows\n"
     )
-    assert Outcome(1, output).findings(TRIAL.finding) == {
+    assert Outcome(1, output).findings(FINDING) == {
         "found it",
         "check: AssertionError: # has lost # rows",
     }
-
-
-def test_the_base_and_its_children_import_none_of_todays_source(tmp_path, monkeypatch):
-    repository, folder = tmp_path / "repository", tmp_path / "base"
-    (repository / "nodedb").mkdir(parents=True)
-    (repository / "nodedb" / "__init__.py").touch()
-    (repository / "nodedb" / "__main__.py").write_text(
-        "import importlib.util as u; print(__file__, u.find_spec('cluster'), bool(u.find_spec('lmdb')))"
-    )
-    settings = "-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "commit.gpgsign=no"
-    for words in (("init", "-q"), ("add", "."), (*settings, "commit", "-qm", "base")):
-        subprocess.run(["git", "-C", repository, *words], check=True)
-    (repository / "nodedb" / "__main__.py").write_text("print('changed')")
-    assert not base.resolve(repository, "HEAD~1")
-    folder.mkdir()
-    tree = base.export(repository, base.resolve(repository, "HEAD"), folder)
-    monkeypatch.setenv("PYTHONPATH", str(repository))
-    starter = (
-        "import subprocess, sys; command = sys.executable.removesuffix('python') + 'nodedb'\n"
-        "subprocess.run(command, cwd='/'); subprocess.run(command, cwd='/', env={})"
-    )
-    outcome = tree.run(("-c", starter), 100, threading.Event())
-    assert outcome.output == 2 * f"{folder}/nodedb/__main__.py None True\n"

@@ -7,11 +7,14 @@ import re
 import shlex
 import signal
 import subprocess
+import sys
 import tempfile
 import threading
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
+
+from tests.lib.repository import ROOT
 
 HANG = "it hangs"
 _POLL_SECONDS = 0.02
@@ -34,17 +37,55 @@ class Trial:
     needs: tuple[Path, ...] = ()
     covers: tuple[tuple[str, str], ...] = ()
     """Pairs such as ``("faults", "kill")``."""
-    on_base: tuple[tuple[str, ...], ...] = ()
-    """Arguments that are tried in turn on the base commit, if the same ones are not enough."""
-    tolerated: str = ""
-    """For a runner that always finds something: the findings that pass if the base has them too.
-
-    Today's runner then starts the base's node, because both must get the very same cases.
-    """
+    case: tuple[str, str] | None = None
+    """A regular expression for the words that name a failing case, and a template of the options
+    that run only this case."""
 
     @property
     def command(self) -> str:
         return shlex.join(("python", *self.arguments))
+
+    def cases_in(self, output: str) -> list["Trial"]:
+        """Return a trial for each failing case that the output names."""
+        if self.case is None:
+            return []
+        pattern, template = self.case
+        named = dict.fromkeys(each.expand(template) for each in re.finditer(pattern, output, re.M))
+        return [self._with(options.split()) for options in named]
+
+    def _with(self, options: list[str]) -> "Trial":
+        flags = {option.partition("=")[0] for option in options}
+        kept = (word for word in self.arguments if word.partition("=")[0] not in flags)
+        return replace(self, arguments=(*kept, *options))
+
+    def run(self, seconds: float, stop: threading.Event) -> "Outcome":
+        """Run it for at most so many seconds, or until ``stop``. No child outlives it."""
+        deadline, has_hung = time.monotonic() + seconds, False
+        environment = {k: v for k, v in os.environ.items() if not k.startswith(_LEAKING)}
+        with tempfile.TemporaryFile("a+", errors="replace") as output:
+            fcntl.fcntl(output, fcntl.F_SETFL, os.O_APPEND)  # A runner may open /dev/stdout again.
+            process = subprocess.Popen(
+                [sys.executable, "-u", *self.arguments],
+                cwd=ROOT,
+                env=environment,
+                stdin=subprocess.DEVNULL,
+                stdout=output,
+                stderr=output,
+                start_new_session=True,
+            )
+            while not (ended := os.wait4(process.pid, os.WNOHANG))[0]:
+                if stop.wait(_POLL_SECONDS) or time.monotonic() > deadline:
+                    has_hung = True
+                    _kill_group(process.pid)
+            _kill_group(process.pid)
+            _, status, usage = ended
+            process.returncode = os.waitstatus_to_exitcode(status)
+            output.seek(0)
+            return Outcome(
+                None if has_hung else process.returncode,
+                output.read(),
+                usage.ru_utime + usage.ru_stime,
+            )
 
 
 @dataclass(frozen=True)
@@ -75,43 +116,6 @@ def _exceptions(output: str) -> set[str]:
         f"{function}: {re.sub(r'(0x)?[0-9][0-9a-f.]*', '#', message)[:_MESSAGE_CHARACTERS]}"
         for function, message in _RAISED.findall(ungrouped)
     }
-
-
-@dataclass(frozen=True)
-class Tree:
-    """The files of one commit, and the Python that imports them."""
-
-    root: Path
-    python: Path
-
-    def run(self, arguments: tuple[str, ...], seconds: float, stop: threading.Event) -> Outcome:
-        """Run Python for at most so many seconds, or until ``stop``. No child outlives it."""
-        deadline, has_hung = time.monotonic() + seconds, False
-        environment = {k: v for k, v in os.environ.items() if not k.startswith(_LEAKING)}
-        with tempfile.TemporaryFile("a+", errors="replace") as output:
-            fcntl.fcntl(output, fcntl.F_SETFL, os.O_APPEND)  # A runner may open /dev/stdout again.
-            process = subprocess.Popen(
-                [self.python, "-u", *arguments],
-                cwd=self.root,
-                env=environment,
-                stdin=subprocess.DEVNULL,
-                stdout=output,
-                stderr=output,
-                start_new_session=True,
-            )
-            while not (ended := os.wait4(process.pid, os.WNOHANG))[0]:
-                if stop.wait(_POLL_SECONDS) or time.monotonic() > deadline:
-                    has_hung = True
-                    _kill_group(process.pid)
-            _kill_group(process.pid)
-            _, status, usage = ended
-            process.returncode = os.waitstatus_to_exitcode(status)
-            output.seek(0)
-            return Outcome(
-                None if has_hung else process.returncode,
-                output.read(),
-                usage.ru_utime + usage.ru_stime,
-            )
 
 
 def _kill_group(leader: int) -> None:

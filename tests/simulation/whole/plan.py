@@ -21,7 +21,6 @@ replica read in the others' files; one workload each."""
 READS = ("leader", "replica")
 THEME_SECONDS = 20.0
 BESIDE_WORKERS = ("bank", "list-append", "unique-race", "foreign-key-race")
-_DRAWN_FIELDS = ("nodes", "seconds", "workloads", "faults", "operations", "miniatures", "origin")
 
 
 @dataclass(frozen=True)
@@ -50,14 +49,14 @@ class Plan:
     def chance(self, purpose: str) -> Random:
         return Random(f"{self.seed} {purpose}")
 
-    def options(self, *, spelled_out: bool = False) -> list[str]:
-        """Return the runner's options. Spelled out, they also hold where the seed draws otherwise."""
+    def options(self) -> list[str]:
+        """Return the runner's options."""
         drawn, words = draw_plan(self.seed, self.theme), ["--seed", str(self.seed)]
         if self.theme != "mixed":
             words.append(f"--theme={self.theme}")
         for name in (each.name for each in fields(self)):
             value = getattr(self, name)
-            if value != getattr(drawn, name) or (spelled_out and name in _DRAWN_FIELDS):
+            if value != getattr(drawn, name):
                 words.append(f"--{name}={','.join(value) if isinstance(value, tuple) else value}")
         return words
 
