@@ -27,21 +27,4 @@ EXPECTED_FAILURES: tuple[ExpectedFailure, ...] = (
         reason="PostgreSQL refuses a query at Bind if the role may not call one of its functions. "
         "The node refuses it at Execute, after BindComplete. A fix has to check rights at Bind.",
     ),
-    ExpectedFailure(
-        kind="predicates",
-        command="python -m tests.fuzz.predicates --count=600 --seed=26230374",
-        findings=(
-            "missed: ((b >= a) OR (a < 2)) AND (a NOT IN (3))"
-            "  <=  SELECT k FROM t WHERE a NOT IN (%s, %s) [None, '5']",
-            "missed: (NOT (false <= q)) AND (NOT (q IN (false, false, false, false)))"
-            "  <=  SELECT count(*) FROM t WHERE NOT (q IN (%s, %s, %s, %s))"
-            " ['false', None, 'false', 'true']",
-            "missed: (j ->> 'x') LIKE 'a%'"
-            "  <=  SELECT count(*) FROM t WHERE ((j ->> 'y') NOT IN ('b', 'B', 'a', 'c'))"
-            " AND (((j ->> 'x') NOT IN (NULL, 'ab', 'a', 'ab')) AND ((j ->> 'y') = 'a')) []",
-        ),
-        reason="NOT IN with a NULL is true of no row, so PostgreSQL may read any partial index for "
-        "it. The prover does not search a written list for NULL, because each NOT IN of parameters "
-        "would then get a test at every execution. The answers are right.",
-    ),
 )

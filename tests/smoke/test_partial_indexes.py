@@ -97,6 +97,19 @@ def test_a_kept_plan_is_right_for_all_values(
         assert index_scans(db, "tried") - before == (least > 0 and mode != "force_generic_plan")
 
 
+def test_not_in_with_a_null_has_no_rows_and_so_implies_any_predicate(
+    db: psycopg.Connection,
+) -> None:
+    db.execute("""
+        CREATE TABLE listed AS SELECT n AS a, n AS b FROM generate_series(1, 600) n;
+        CREATE INDEX of_listed ON listed (a) WHERE b < 5; ANALYZE listed""")
+    query = "SELECT count(*) FROM listed WHERE b NOT IN (%s::int, %s::int)"
+    for value, count in [(None, 0), (2, 598)] * 2:
+        before = index_scans(db, "of_listed")
+        assert db.execute(query, [1, value], prepare=True).fetchall() == [(count,)]
+        assert index_scans(db, "of_listed") - before == (value is None)
+
+
 def test_a_partition_reads_an_index_of_its_own(db: psycopg.Connection) -> None:
     db.execute("""
         CREATE TABLE parted (a int, b int) PARTITION BY LIST (a);

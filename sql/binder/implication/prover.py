@@ -77,7 +77,9 @@ class _Search:
         if isinstance(wanted, Junction) and known.quantifier == "any":
             # Each element of the array may imply a different branch of the wanted condition.
             found = combined("any", (found, lies_within(known, _about(known.subject, wanted))))
-        return found or (type(known.other) is not b.ArrayExpr and has_no_rows(known))
+        # One NULL leaves NOT IN without rows. IN with a written list seldom has only NULLs.
+        may_be_empty = known.quantifier == "all" or type(known.other) is not b.ArrayExpr
+        return found or (may_be_empty and has_no_rows(known))
 
     def _by_parts(self, known: Junction, wanted: Claim) -> Proof:
         """Prove a claim of which each part may follow from another of the known ones."""
