@@ -169,7 +169,8 @@ class Report:
 
     @property
     def is_good(self) -> bool:
-        return not self.wrong and len(self.missed) * 100 <= self.used_by_reference
+        """One use in a hundred may be missed, rounded up because a short run has fewer uses."""
+        return not self.wrong and len(self.missed) <= -(-self.used_by_reference // 100)
 
 
 def index_scans(node: psycopg.Connection, index: str) -> int:
