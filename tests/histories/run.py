@@ -81,6 +81,8 @@ SHOWN: Final = 10
 READY_SECONDS: Final = 60.0
 REPLICA_SECONDS_MAX: Final = 30.0
 """How long after the last fault all replicas have to be the same."""
+WRITING_SECONDS_MAX: Final = 45.0
+"""How long a run goes on past its time to reach ``Plan.writes_min``."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -91,6 +93,8 @@ class Plan:
     level: Level
     seconds: float
     seed: int
+    writes_min: int = 0
+    """On a busy machine the clients go on past ``seconds``, until so many writes are acknowledged."""
     nodes: int = 3
     processes: int = 1
     """Of each node."""
@@ -265,11 +269,15 @@ async def _run(cluster: ClusterProcess, reports: list[Report], faults: Iterator[
     is_over = threading.Event()
     striking = asyncio.create_task(asyncio.to_thread(nemesis.run, faults, until, is_over))
 
+    def has_time(report: Report) -> bool:
+        is_short = len(report.record.acknowledged_at) < report.plan.writes_min
+        return time.monotonic() < until + is_short * WRITING_SECONDS_MAX
+
     async def work(report: Report, number: int) -> None:
         plan = report.plan
         client = Client(cluster, report.record, plan.level, plan.seed, number, report.schema)
         try:
-            while (time.monotonic() < until and not nemesis.findings) or not striking.done():
+            while (has_time(report) and not nemesis.findings) or not striking.done():
                 await report.workload.step(client)
         finally:
             client.close()

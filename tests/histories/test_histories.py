@@ -70,7 +70,14 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess
 def test_a_killed_leader(cluster: ClusterProcess, workload: str, tmp_path: Path) -> None:
     level = random.Random(workload).choice(WORKLOADS[workload].levels)
     seed = random.randrange(1 << 30)
-    plan = Plan(workload=workload, level=level, seconds=SHORT_SECONDS, seed=seed, kinds=("kill",))
+    plan = Plan(
+        workload=workload,
+        level=level,
+        seconds=SHORT_SECONDS,
+        seed=seed,
+        kinds=("kill",),
+        writes_min=WRITES_MIN + 1,
+    )
     report = run(cluster, plan, iter([KILL]))
     print(report)
     if report.findings:
