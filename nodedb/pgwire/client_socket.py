@@ -80,32 +80,7 @@ class ClientSocket:
         return sockets.has_peer_left(self._socket.fileno())
 
 
-class RemoteSocket:
-    """What an upstream knows of the TCP socket that a session's client has at its gateway.
-
-    ``told`` has each variable's value when the session came, and what the socket had with it. For
-    other values it tries a socket of its own, since both nodes are likely to have the same system.
-    """
-
-    def __init__(self, told: dict[str, tuple[str, str]]) -> None:
-        self._told = told
-        self._options = dict(told)
-
-    def set_options(self, options: dict[str, int]) -> None:
-        """Follow what ``ClientSocket.set_options`` will do with these values."""
-        for name, (known, _) in self._options.items():
-            if (value := str(options[name])) == known:
-                continue
-            told_value, told = self._told[name]
-            held = told if value == told_value else _tried(name, options[name])
-            self._options[name] = value, held or self._options[name][1]
-
-    def option(self, name: str) -> str:
-        """Return a TCP option as the gateway's system would have it."""
-        return self._options[name][1]
-
-
-def _tried(name: str, value: int) -> str | None:
+def try_option(name: str, value: int) -> str | None:
     """Return what a new socket makes of an option's value; None if the system rejects it."""
     if (option := _OPTIONS[name]) is None:
         return "0"

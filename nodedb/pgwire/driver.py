@@ -23,6 +23,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from cluster.transport.accepting import Acceptor
 from nodedb.pgwire.client_socket import ClientSocket
+from nodedb.pgwire.client_socket import try_option as try_option  # noqa: PLC0414  for upstreams
 from nodedb.pgwire.closing import Closing
 from nodedb.pgwire.config import PgWireSettings
 from nodedb.pgwire.connection import Connection

@@ -26,12 +26,12 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from nodedb.pgwire.answer_guard import AnswerGuard
-from nodedb.pgwire.client_socket import RemoteSocket
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.cycle import QueryCycle
 from nodedb.pgwire.fast_answers import FastAnswers
 from nodedb.pgwire.forwarding import carried_locks, reading_blocks
 from nodedb.pgwire.forwarding.channel import Channel
+from nodedb.pgwire.forwarding.remote_socket import OptionTrial, RemoteSocket
 from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
 from nodedb.runtime.errors import LeaderChanged, StoreCorrupted, SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
@@ -78,6 +78,7 @@ class ForwardedSession:
         homes: HomeLeaders,
         gateway_id: int,
         log: GatewayLog,
+        try_option: OptionTrial,
     ) -> None:
         self.gateway_id = gateway_id
         self.gateway_epoch = prime.epoch
@@ -94,7 +95,11 @@ class ForwardedSession:
         self._told_version: int | None = None
         """The version of the variables that the gateway has, while the block has only read."""
         facts = prime.state.gateway
-        self._socket = RemoteSocket(facts.tcp_options) if facts is not None and prime.peer else None
+        self._socket = (
+            RemoteSocket(facts.tcp_options, try_option)
+            if facts is not None and prime.peer
+            else None
+        )
         """None for a client that has not come over TCP."""
         self.session = node.open_forwarded(prime, self)
         self.context = session = self.session.context

@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
     from cluster.transport.api import Peer, Stream
     from nodedb.pgwire.config import PgWireSettings
+    from nodedb.pgwire.forwarding.remote_socket import OptionTrial
     from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.manager import SessionManager
     from nodedb.txn.liveness.process import Liveness
@@ -29,7 +30,12 @@ class HomeSessions:
     """The sessions that this process executes. ``serve`` handles ``EXECUTE_AT_HOME`` streams."""
 
     def __init__(
-        self, node: SessionManager, settings: PgWireSettings, homes: HomeLeaders, liveness: Liveness
+        self,
+        node: SessionManager,
+        settings: PgWireSettings,
+        homes: HomeLeaders,
+        liveness: Liveness,
+        try_option: OptionTrial,
     ) -> None:
         self.sessions: dict[int, ForwardedSession] = {}
         """By process id."""
@@ -40,6 +46,7 @@ class HomeSessions:
         self._homes = homes
         self._liveness = liveness
         self._log = GatewayLog()
+        self._try_option = try_option
         liveness.on_fenced.append(self._end_with_gateway)
         liveness.on_end.insert(0, lambda: self.close("the upstream's epoch has ended"))
 
@@ -52,7 +59,13 @@ class HomeSessions:
             if (earlier := self.sessions.get(prime.process_id)) is not None:
                 earlier.abort("the session has another upstream")
             session = ForwardedSession(
-                self._node, self._settings, prime, self._homes, peer.node_id, self._log
+                self._node,
+                self._settings,
+                prime,
+                self._homes,
+                peer.node_id,
+                self._log,
+                self._try_option,
             )
         except f.BadFrame as error:
             raise RemoteError("08P01", str(error)) from error

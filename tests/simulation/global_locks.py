@@ -127,6 +127,9 @@ class LockProcess:
             self, background, self, lambda: self.replica.cluster, self._catch_up
         )
 
+    def when_started(self, callback: Callable[[], object]) -> None:
+        callback()
+
     async def _catch_up(self, _interrupts: object) -> int:
         await self.sleep(0.001)
         return next(self.world.numbers)

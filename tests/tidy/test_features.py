@@ -30,6 +30,7 @@ ABOUT_VERSIONS = {
     "nodedb/derived/checks/replicas.py": ["request.wire_version != WIRE_VERSION"],
     "nodedb/server/member/membership/change_over.py": [
         "peer.wire_version < WIRE_VERSION",
+        "peer.wire_version >= WIRE_VERSION",
         "peer.wire_version >= cluster.cluster_version",
     ],
     "nodedb/server/member/member.py": ["cluster.cluster_version != self._admitted_at"],

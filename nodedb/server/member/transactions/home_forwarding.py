@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Final
 from cluster.membership.message import Ping, encode_message
 from cluster.transport.api import RemoteError, TransportError
 from cluster.transport.methods import EXECUTE_AT_HOME, PING
+from nodedb.pgwire.driver import try_option
 from nodedb.pgwire.home_sessions import HomeSessions
 from nodedb.runtime.supervised import SupervisedTask
 from nodedb.session.context.home_leaders import HomeLeaders
@@ -48,7 +49,7 @@ def forward_to_homes(
     )
     assert sessions.forwarding is not None
     sessions.forwarding.homes = homes
-    executed = HomeSessions(sessions, settings, homes, liveness)
+    executed = HomeSessions(sessions, settings, homes, liveness, try_option)
     watch = GatewayWatch(sessions, executed, member)
     executed.on_count.append(lambda _count: watch.start())
     member.transport.on_stream(EXECUTE_AT_HOME, executed.serve)
