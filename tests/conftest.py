@@ -94,7 +94,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption(
         "--each-function",
         action="store_true",
-        help="leave out the slow cases, but for the first of a test that has no others",
+        help="leave out soaks and slow cases, but for the first of a test that has no others",
     )
     group.addoption(
         "--record-costs", type=Path, metavar="FILE", help="append each test's time and CPU there"

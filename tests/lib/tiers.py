@@ -27,7 +27,7 @@ FOLDERS = {
 }
 _TIER_OF_FOLDER = {folder: tier for tier, folders in FOLDERS.items() for folder in folders}
 _MOVABLE = ("quick", "thorough")
-_MARKERS = {"quick": "quick", "thorough": "thorough|quick_sample", "long": "slow|sample"}
+_MARKERS = {"quick": "quick", "thorough": "thorough|quick_sample", "long": "slow|soak|sample"}
 """What can move a test into a tier."""
 
 
@@ -69,11 +69,14 @@ def may_have(chosen: Collection[str], path: Path) -> bool:
 
 
 def mark_all_but_a_sample(cases: Sequence[pytest.Item]) -> None:
-    """Apply the markers ``sample(n)`` and ``quick_sample(n)`` to the cases of one test.
+    """Apply the markers ``soak``, ``sample(n)`` and ``quick_sample(n)`` to the cases of one test.
 
-    Each keeps n cases, evenly spaced. The first makes the others slow, and the second makes the
-    others that are left thorough. That suits a sweep over seeds, types or encodings.
+    A soak is slow. The others keep n cases, evenly spaced: ``sample`` makes the rest slow, and
+    ``quick_sample`` makes what is left thorough. That suits a sweep over seeds, types or encodings.
     """
+    for case in cases:
+        if case.get_closest_marker("soak"):
+            case.add_marker(pytest.mark.slow)
     for name, mark in (("sample", pytest.mark.slow), ("quick_sample", pytest.mark.thorough)):
         marker = cases[0].get_closest_marker(name) if cases else None
         if marker is not None:
@@ -85,11 +88,11 @@ def mark_all_but_a_sample(cases: Sequence[pytest.Item]) -> None:
 
 
 def of_each_function(items: Sequence[pytest.Item]) -> list[pytest.Item]:
-    """Return the cases that are not slow, and the first case of each test that has only slow ones."""
+    """Return the cases that are not slow, and the first of each other test that is no soak."""
     fast = [item for item in items if not item.get_closest_marker("slow")]
     covered, kept = {_function_of(item) for item in fast}, set(fast)
     for item in items:
-        if _function_of(item) not in covered:
+        if _function_of(item) not in covered and not item.get_closest_marker("soak"):
             covered.add(_function_of(item))
             kept.add(item)
     return [item for item in items if item in kept]
