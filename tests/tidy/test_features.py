@@ -33,6 +33,7 @@ ABOUT_VERSIONS = {
         "peer.wire_version >= WIRE_VERSION",
         "peer.wire_version >= cluster.cluster_version",
     ],
+    "nodedb/server/node/older_peers.py": ["peer.wire_version != features.LAST_RELEASE.version"],
     "nodedb/server/member/member.py": ["cluster.cluster_version != self._admitted_at"],
     # The operator raises the cluster version, and is told of it.
     "cluster/metadata/state.py": [

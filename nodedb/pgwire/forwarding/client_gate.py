@@ -110,8 +110,7 @@ class ClientGate:
             await self._homeward.finish()
         while not decoder.is_empty():
             if self._wire.backpressure.is_on:
-                session.timeouts.stop_idle()
-                await self._wire.give_way()  # Otherwise a pipeline's unread answers would pile up.
+                await self._wait_for_reader()
             if decoder.next_tag in _VAIN_TAGS:
                 # By the tag alone: there may be gigabytes of them, and no batch's end in sight.
                 if decoder.take_raw() is None:
@@ -126,6 +125,19 @@ class ClientGate:
                 break
         self._is_amid_batch = not decoder.is_empty()
         self._local.begin()
+
+    async def _wait_for_reader(self) -> None:
+        """Keep a pipeline's unread answers from piling up.
+
+        Such a session is not idle. The limit of a block goes on all the same, since it has locks.
+        """
+        session = self._session
+        is_outside_block = session.block.state == session.block.forwarded_state == "idle"
+        if is_outside_block:
+            session.timeouts.stop_idle()
+        await self._wire.give_way()
+        if is_outside_block:
+            session.watch_idleness()  # What follows in the input may begin no request.
 
     async def recover(self, error: Exception) -> bool:
         """Have the batch run elsewhere if nothing of it has left or lasts."""

@@ -14,7 +14,7 @@ on. Anything but a plain answer in one frame wakes the coroutine, which calls ``
 from __future__ import annotations
 
 import contextlib
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, TypeGuard
 
 from msgspec.structs import replace
 
@@ -30,7 +30,7 @@ from nodedb.pgwire.forwarding.lost_batches import BLOCK_STATES, ended_in_doubt, 
 from nodedb.pgwire.forwarding.reading_blocks import ReadingCopy
 from nodedb.pgwire.forwarding.relaying import pass_on, send_more, take_messages
 from nodedb.pgwire.forwarding.upstream_links import UpstreamLinks
-from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError, log_unless_expected
 from nodedb.pgwire.messages.templates import query_text
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
@@ -39,7 +39,7 @@ from nodedb.session.peers import message as f
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.state_parts import HOLDS_LOCKS
-from sql.errors import QueryCanceled, StatementCompletionUnknown
+from sql.errors import InternalError, QueryCanceled, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -408,6 +408,9 @@ class HomeForwarder:
             if self._pinned and isinstance(error, Exception) and type(error) is not ConnectionLost:
                 is_open = batch.home_request is not None or self._news.may_commit(batch)
                 raise pinned_lost(self._pinned, may_have_committed=is_open) from error
+            if _is_failure_of_gateway(error) and await self._may_have_committed(batch):
+                log_unless_expected(error)
+                raise ended_in_doubt(InternalError("the answer could not be passed on")) from error
             # The next batch then learns that the block has gone with its upstream.
             self._is_away = self._session.block.forwarded_state != "idle"
             raise
@@ -689,3 +692,8 @@ def _first_batch(text: str, survey: BatchSurvey) -> HomeBatch:
     batch = HomeBatch(text, site, survey.statements)
     batch.is_first, batch.hint = True, survey.hint
     return batch
+
+
+def _is_failure_of_gateway(error: BaseException) -> TypeGuard[Exception]:
+    """Tell whether an error, such as a lack of memory, says nothing about the batch's outcome."""
+    return isinstance(error, Exception) and not isinstance(error, SqlError | ConnectionLost)

@@ -33,10 +33,14 @@ async def pass_on(wire: ClientWire, link: ForwardingLink, batch: ClientBatch) ->
     while link.inbox:
         kind, header, data = link.inbox.popleft()
         batch.relayed_bytes += len(data)
-        batch.is_amid_message = kind == f.PART
-        if batch.is_amid_message and wire.guard is not None:
-            wire.guard.has_seen_parts = True
         wire.out += data
+        if kind == f.PART:
+            batch.is_amid_message = True
+            if wire.guard is not None:
+                wire.guard.has_seen_parts = True
+        elif batch.is_amid_message:
+            wire.flush()  # Before the batch's end can arm a guard, which might drop the rest.
+            batch.is_amid_message = False
         if header is not None:
             return header
         if data:

@@ -51,7 +51,7 @@ async def refuse_older_peers(config: NodeConfig) -> None:
     }
     peers = await _running_at(addresses, config, identity.cluster_id)
     if not version:
-        peers = [peer for peer in peers if not features.LAST_RELEASE.is_known_to(peer.wire_version)]
+        peers = [peer for peer in peers if peer.wire_version != features.LAST_RELEASE.version]
     if refusal := refusal_beside(peers):
         raise StorageError(
             f"{refusal}. The store is unchanged, so the earlier release can run on it again. "

@@ -91,7 +91,7 @@ class ClusterChangeOver:
             return ""
         return (
             f"the cluster has version {cluster.cluster_version}, and changes over once a majority "
-            f"runs this release; {THE_STEP}"
+            f"runs this release; if nodes of an earlier release still serve, {THE_STEP}"
         )
 
     async def wait(self) -> None:

@@ -1,6 +1,9 @@
 """What happens while a forwarded answer waits for its client, perhaps in the middle of a row."""
 
-from forwarding_world import SYNC, bind, execute, parse, query
+import pytest
+from forwarding_world import FLUSH, SYNC, bind, execute, parse, query
+
+from nodedb.pgwire.forwarding.link import ForwardingLink
 
 
 def begin_long_row(world, client, length):
@@ -26,6 +29,36 @@ def test_a_guard_that_drops_the_end_of_a_row_says_no_last_words(world, client):
     world.wait_for(lambda: client.is_closed, 30)
     assert 0 < client.unread.count(b"x") < 600_000
     assert client.unread.endswith(b"x")
+
+
+def test_a_guard_that_the_statement_arms_lets_its_row_end(world, client):
+    client.forward("BEGIN; SELECT FROM t FOR KEY SHARE")
+    world.gateway.settings.buffers.bytes_max = 1000
+    client.stop_reading()
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(ForwardingLink, "pause", lambda _link: None)  # All frames are under way.
+        client.run("SELECT pg_advisory_lock(1), repeat('x', 530000) FROM t WHERE a < 2")
+        world.gateway.lose_lease()
+        for _ in range(3):
+            drain(world, client)
+    world.wait_for(lambda: client.is_closed, 30)
+    client.read_on()
+    assert [answer[0] for answer in client.take()] == ["T", "D", "C", "E"]
+
+
+def test_a_gateway_that_fails_to_pass_a_commit_on_leaves_it_in_doubt(world, client):
+    client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
+    write = client.write
+
+    def fail_once(_data):
+        client.write = write
+        raise MemoryError
+
+    client.write = fail_once
+    answers = client.run("COMMIT; SELECT repeat('x', 1000) FROM generate_series(1, 200)")
+    assert answers[-1:] == ["E FATAL 40003 the answer could not be passed on"]
+    assert client.is_closed
+    assert world.client().rows("SELECT b FROM t WHERE a = 3") == ["z"]
 
 
 def test_an_error_amid_a_row_closes_the_connection(world, client):
@@ -74,3 +107,26 @@ def test_a_pipeline_that_is_read_slowly_is_not_idle(world, client):
     client.read_on()
     world.advance(0.1)
     assert "C INSERT 0 1" in client.take()
+
+
+@pytest.mark.parametrize("count", [5, 6, 7])
+def test_a_slow_reader_is_idle_again_after_its_last_answer(world, client, count):
+    """The sixth answer fills the socket."""
+    client.run("SET idle_session_timeout = 1000")
+    client.stop_reading()
+    client.send(query("SELECT repeat('x', 50000) FROM t WHERE a < 2") * count + FLUSH)
+    client.read_on()
+    assert not client.is_closed
+    world.advance(2)
+    assert client.is_closed
+
+
+def test_a_block_whose_client_stops_reading_is_idle(world):
+    client = world.client(1)
+    client.run("SET idle_in_transaction_session_timeout = 1000; BEGIN; DELETE FROM t WHERE a = 1")
+    client.stop_reading()
+    for _ in range(7):
+        client.send(query("SELECT repeat('x', 50000)") + FLUSH)
+    world.advance(2)
+    assert client.is_closed
+    assert world.client().run("DELETE FROM t WHERE a = 1")[0] == "C DELETE 1"

@@ -162,6 +162,17 @@ def test_the_renewal_of_unknown_inputs_waits_for_the_cluster_version(user, monke
     assert index_ids(user)["t_lower_idx"] == before["t_lower_idx"]
 
 
+def test_an_index_without_a_record_of_its_inputs_is_unchecked(user: User) -> None:
+    define_at(
+        14,
+        user,
+        f"""CREATE TABLE t (at timestamptz, n int); CREATE INDEX local ON t ({LOCAL});
+        CREATE INDEX next ON t ((n + 1))""",
+    )
+    reasons = user.run("SELECT index_name, reason FROM nodedb_internal.outdated_indexes")
+    assert reasons == [("local", "unchecked")]
+
+
 def test_duplicates_are_named_and_kept(user: User, reinstall) -> None:
     user.run(f"""CREATE TABLE t (id int PRIMARY KEY, at timestamptz);
         CREATE UNIQUE INDEX daily ON t (({LOCAL}::date));
