@@ -52,10 +52,6 @@ class Feature:
         """Tell whether it is active, or the node is standalone and so has no peer to wait for."""
         return not cluster.cluster_id or cluster.cluster_version >= self.version
 
-    def is_known_to(self, wire_version: int) -> bool:
-        """Tell whether one node's release has it, whatever the cluster version is."""
-        return wire_version >= self.version
-
 
 def everything_up_to(cluster_version: int) -> Feature:
     """Return all features of a version as one, for data that names its version, as backups do."""

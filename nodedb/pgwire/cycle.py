@@ -129,6 +129,12 @@ class QueryCycle:
         else:
             waiter.set_result(None)
 
+    def fail_parked(self, error: Exception) -> None:
+        """Wake the parked coroutine with an error."""
+        waiter, self._parked = self._parked, None
+        assert waiter is not None
+        waiter.set_error(error)
+
     def take_what_came(self, waiter: Waiter[None]) -> None:
         """Wake the coroutine if anything arrived while a packet was answered without it."""
         wire = self.wire

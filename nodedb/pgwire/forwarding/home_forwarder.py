@@ -223,12 +223,17 @@ class HomeForwarder:
         link.end_watch()
         self._is_parked, self._event = False, None
         self._session.interrupts.unwatch(None)
-        self._take_end(link, end, {})
-        self._homes.sent_count += 1
-        self._forget_batch()
-        self._wire.out += data
-        self._cycle.end_batch(self._front, self._front.transaction_status)
-        self._cycle.unpark(is_answered=True)
+        try:
+            self._take_end(link, end, {})
+            self._homes.sent_count += 1
+            self._forget_batch()
+            self._wire.out += data
+            self._cycle.end_batch(self._front, self._front.transaction_status)
+        except Exception as error:  # noqa: BLE001  no coroutine is there to catch it
+            log_unless_expected(error)
+            self._cycle.fail_parked(ConnectionLost("the answer could not be passed on"))
+        else:
+            self._cycle.unpark(is_answered=True)
         return True
 
     def _hand_over(self) -> None:
@@ -564,7 +569,6 @@ class HomeForwarder:
                 self._choice.vshard, link.epoch
             )
             name = request.vshard, request.slot, request.number
-        if is_request or (not batch.is_first and home_batches.may_be_commit(batch.text)):
             session.block.may_have_committed = True
         link.batch_number += 1
         trace = "" if session.trace is None else session.trace.context
@@ -581,6 +585,11 @@ class HomeForwarder:
     def _take_end(self, link: ForwardingLink, end: f.BatchEnd, parsed: ParsedTexts) -> None:
         """Take over what the batch has changed."""
         session = self._session
+        listens_anew = end.state is not None and end.state.channels is not None
+        if self._wire.guard is not None or end.holds_locks or end.acquired or listens_anew:
+            batch = self._batch  # A guard may drop its answer.
+            if batch is not None and not batch.is_first and self._news.may_commit(batch):
+                session.block.may_have_committed = True
         session.block.forwarded_state = BLOCK_STATES[end.status]
         self._is_away, self._pinned = end.status != "I" or bool(end.pinned), end.pinned
         if end.status != "I" or self._reading.block is not None:
@@ -591,7 +600,6 @@ class HomeForwarder:
         session.advisory_locks.are_held_elsewhere = link.is_relied_on = end.holds_locks
         if end.holds_locks:
             session.note_hold(link.epoch)
-        listens_anew = end.state is not None and end.state.channels is not None
         if listens_anew:
             session.node.notifications.detach(session)
         link.take_state(end, parsed)

@@ -20,6 +20,16 @@ def drain(world, client):
     world.run()
 
 
+def fail_next_write(client):
+    write = client.write
+
+    def fail_once(_data):
+        client.write = write
+        raise MemoryError
+
+    client.write = fail_once
+
+
 def test_a_guard_that_drops_the_end_of_a_row_says_no_last_words(world, client):
     client.forward("BEGIN; SELECT FROM t FOR KEY SHARE")
     client.forward("SELECT pg_advisory_xact_lock(1)")
@@ -48,29 +58,36 @@ def test_a_guard_that_the_statement_arms_lets_its_row_end(world, client):
 
 def test_a_gateway_that_fails_to_pass_a_commit_on_leaves_it_in_doubt(world, client):
     client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
-    write = client.write
-
-    def fail_once(_data):
-        client.write = write
-        raise MemoryError
-
-    client.write = fail_once
+    fail_next_write(client)
     answers = client.run("COMMIT; SELECT repeat('x', 1000) FROM generate_series(1, 200)")
     assert answers[-1:] == ["E FATAL 40003 the answer could not be passed on"]
     assert client.is_closed
     assert world.client().rows("SELECT b FROM t WHERE a = 3") == ["z"]
 
 
+def test_a_short_answer_that_cannot_be_written_closes_the_connection(world, client):
+    client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
+    client.forward("SELECT 1")
+    fail_next_write(client)
+    answers = client.run("SELECT 1; COMMIT")
+    assert not [each for each in answers if each.startswith("E")]
+    assert client.is_closed
+
+
+@pytest.mark.parametrize("last", ["COMMIT", "INSERT INTO t VALUES (4, 'z'); COMMIT"])
+def test_a_commit_whose_answer_the_guard_drops_is_in_doubt(world, client, last):
+    client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
+    client.forward("SELECT pg_advisory_xact_lock(1)")
+    world.gateway.lose_lease()
+    assert client.run(last) == []
+    assert client.answers(30)[0].startswith("E FATAL 40003")
+    assert world.client(1).rows("SELECT b FROM t WHERE a = 3") == ["z"]
+
+
 def test_an_error_amid_a_row_closes_the_connection(world, client):
     client.forward("BEGIN; SELECT FROM t FOR KEY SHARE")
     begin_long_row(world, client, 2_000_000)
-    write = client.write
-
-    def fail_once(_data):
-        client.write = write
-        raise MemoryError
-
-    client.write = fail_once
+    fail_next_write(client)
     drain(world, client)
     world.advance(1)
     assert client.is_closed
