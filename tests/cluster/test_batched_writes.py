@@ -118,7 +118,11 @@ def random_statement(chance):
 
 @pytest.mark.parametrize(
     ("distribution", "level"),
-    [("hash", "READ COMMITTED"), ("hash", "SERIALIZABLE"), ("home", "REPEATABLE READ")],
+    [
+        ("hash", "READ COMMITTED"),
+        pytest.param("hash", "SERIALIZABLE", marks=pytest.mark.slow),
+        ("home", "REPEATABLE READ"),
+    ],
 )
 def test_results_and_errors_are_those_of_a_standalone_node(cluster, alone, distribution, level):
     seed = random.randrange(1 << 32)

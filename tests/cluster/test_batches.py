@@ -26,7 +26,9 @@ def filled(nodes: ClusterProcess, table: str) -> psycopg.Connection:
     return connection
 
 
-@pytest.mark.parametrize("level", ["read committed", "serializable"])
+@pytest.mark.parametrize(
+    "level", [pytest.param("read committed", marks=pytest.mark.slow), "serializable"]
+)
 def test_rows_and_indexes_agree(cluster: ClusterProcess, level: str) -> None:
     table = level.replace(" ", "_")
     connection = filled(cluster, table)

@@ -20,11 +20,30 @@ from tests.lib.redistributed import (
 )
 
 BOTH_WAYS = pytest.mark.parametrize(("start", "end"), [("home", "hash"), ("hash", "home")])
-SIZES = pytest.mark.parametrize("rows", [30, 2500], ids=["locked", "online"])
+LOCKED, ONLINE = 30, 2500
+"""With so few rows a change holds its lock throughout, and with so many it is online."""
 _numbers = itertools.count()
 
 
-@pytest.fixture(scope="module", params=["standalone", "one group", "cluster"])
+def both_ways_and_sizes(online_from):
+    """The gate runs one direction online, and the other under the lock."""
+    cases = [
+        pytest.param(
+            start,
+            end,
+            rows,
+            marks=[] if (start == online_from) == (rows == ONLINE) else [pytest.mark.slow],
+        )
+        for start, end in (("home", "hash"), ("hash", "home"))
+        for rows in (LOCKED, ONLINE)
+    ]
+    return pytest.mark.parametrize(("start", "end", "rows"), cases)
+
+
+@pytest.fixture(
+    scope="module",
+    params=["standalone", pytest.param("one group", marks=pytest.mark.slow), "cluster"],
+)
 def nodes(request, tmp_path_factory):
     directory = tmp_path_factory.mktemp("distribution")
     if request.param == "standalone":
@@ -51,8 +70,7 @@ def connect(nodes):
         connection.close()
 
 
-@SIZES
-@BOTH_WAYS
+@both_ways_and_sizes(online_from="home")
 def test_rows_indexes_and_constraints_come_along(connect, start, end, rows):
     first, second = connect(), connect()
     make_tables(first, start, rows)
@@ -85,8 +103,7 @@ def test_rows_indexes_and_constraints_come_along(connect, start, end, rows):
     assert contents(second) == rows_of(second, "SELECT * FROM child") == []
 
 
-@SIZES
-@BOTH_WAYS
+@both_ways_and_sizes(online_from="hash")
 def test_older_snapshots_read_the_former_storage(connect, start, end, rows):
     admin, old, serial, past = connect(), connect(), connect(), connect()
     make_tables(admin, start, rows)
@@ -152,8 +169,7 @@ def test_a_serializable_reader_of_the_former_storage_causes_no_write_skew(connec
         serial.execute("INSERT INTO other VALUES (1); COMMIT")
 
 
-@SIZES
-@BOTH_WAYS
+@both_ways_and_sizes(online_from="home")
 def test_partitions_follow_their_table(connect, start, end, rows):
     admin, old = connect(), connect()
     admin.execute(f"""

@@ -103,6 +103,7 @@ def test_exclusion_constraint_sees_rows_committed_after_the_snapshot(
     assert outcome(second, f"INSERT INTO booking VALUES (1, '[4,9)') {clause}") == expected
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("timing", ["", "DEFERRABLE", "DEFERRABLE INITIALLY DEFERRED"])
 def test_racing_writers_leave_no_overlap(clients: Connections, timing: str) -> None:
     seed = random.randrange(1 << 32)

@@ -116,6 +116,7 @@ def test_a_queue_in_one_block_meets_what_others_put_before_its_head(cluster, sch
     assert taken == [*range(10, 301, 10), 15, 310]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ"])
 def test_both_ends_of_a_hashed_queue_are_those_of_a_model(cluster, level):
     seed = random.randrange(1 << 32)

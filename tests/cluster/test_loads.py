@@ -29,7 +29,7 @@ PAYLOAD = "x" * 3000
 """All of them are 60 MB; an entry has 48 MB at most."""
 
 
-@pytest.fixture(scope="module", params=["auto", "hash"])
+@pytest.fixture(scope="module", params=["auto", pytest.param("hash", marks=pytest.mark.slow)])
 def cluster(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[ClusterProcess]:
@@ -48,6 +48,7 @@ async def three_nodes(world):
     return await Cluster(world).start()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("distribution", ["home", "hash"])
 @simulated(three_nodes)
 async def test_a_long_copy_is_on_every_node(cluster, distribution):
@@ -71,8 +72,15 @@ async def test_a_long_copy_is_on_every_node(cluster, distribution):
         await until(partial(follower.query, whole, PAYLOAD, server_settings=stale), 20, table)
 
 
-@pytest.mark.parametrize("consistency", ["strong", "eventual"])
-@pytest.mark.parametrize(("count", "length"), [(20_000, 10), (20, 300_000)])
+@pytest.mark.parametrize(
+    ("consistency", "count", "length"),
+    [
+        ("strong", 20, 300_000),
+        ("eventual", 20_000, 10),
+        pytest.param("strong", 20_000, 10, marks=pytest.mark.slow),
+        pytest.param("eventual", 20, 300_000, marks=pytest.mark.slow),
+    ],
+)
 def test_the_rest_of_a_failed_copy_is_dropped(
     cluster: ClusterProcess, consistency: str, count: int, length: int
 ) -> None:
@@ -123,11 +131,14 @@ def test_a_leader_lost_amid_a_long_copy_leaves_all_or_nothing(cluster: ClusterPr
     wait_for(cluster.is_whole, 60, "the lost node back")
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("group_count", [1, 3])
 def test_a_million_rows_are_those_of_one_node(tmp_path: Path, group_count: int) -> None:
-    """COPY through a node that does not lead; then everything is read back, byte for byte."""
+    """COPY through a node that does not lead; then everything is read back, byte for byte.
+
+    ``test_a_long_copy_is_on_every_node`` has such a COPY with fewer rows.
+    """
     digests = []
     with running(tmp_path / "alone") as alone:
         digests.append(load_and_read(alone, 1_000_000))

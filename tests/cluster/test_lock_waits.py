@@ -33,6 +33,7 @@ def _runs() -> Iterator[Any]:
         yield pytest.param(script, id=script.name, marks=[pytest.mark.slow] if is_long else [])
 
 
+@pytest.mark.sample(16)
 @pytest.mark.parametrize("script", list(_runs()))
 def test_transcript_is_postgresqls(script: Script, cluster: ClusterProcess) -> None:
     first, *others = (node.dsn() for node in cluster.nodes)

@@ -17,7 +17,9 @@ def test_processes_are_judged_by_the_busiest_and_nodes_by_their_rate():
     assert figure("processes", own, baseline) == 2.5
 
 
+@pytest.mark.soak
 def test_three_nodes_are_compared_with_one(tmp_path, capsys):
+    """``test_processes_are_judged_by_the_busiest_and_nodes_by_their_rate`` checks its figures."""
     try:
         find_program("pgbench")
     except Unavailable as error:
