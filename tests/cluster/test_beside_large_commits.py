@@ -29,19 +29,40 @@ NOW = "SELECT clock_timestamp()::text FROM pg_sleep(0.02)"
 
 
 @contextlib.contextmanager
-def braked_cluster(directory, monkeypatch, shape, *canaries):
-    planted_node.plant(monkeypatch, planted_node.brakes_long_commits, *canaries)
-    clause = f"WITH (distribution = '{shape}')"
-    # The archiver and the backups run in threads over real sockets, and an election would end
-    # the commit that is held half applied.
-    with running_cluster(directory, 3, *PATIENT) as cluster:
+def braked_cluster(directory, *canaries):
+    with pytest.MonkeyPatch.context() as monkeypatch, contextlib.ExitStack() as stack:
+        planted_node.plant(monkeypatch, planted_node.brakes_long_commits, *canaries)
+        # The archiver and the backups run in threads over real sockets, and an election would end
+        # the commit that is held half applied.
+        cluster = stack.enter_context(running_cluster(directory, 3, *PATIENT))
+        monkeypatch.undo()
         query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
-        for name in ("small", "big"):
-            query(cluster.nodes[0], f"CREATE TABLE {name} (id int PRIMARY KEY, n int) {clause}")
-        query(cluster.nodes[0], "INSERT INTO small VALUES (1, 0)")
-        for first in range(0, ROWS, 1000):
-            query(cluster.nodes[0], f"INSERT INTO big SELECT {first} + generate_series(1, 1000), 0")
         yield cluster
+
+
+@pytest.fixture(
+    scope="module",
+    params=[
+        pytest.param(("home", True), id="home-journal"),
+        pytest.param(("hash", True), id="hash-journal", marks=pytest.mark.slow),
+        pytest.param(("home", False), id="home", marks=pytest.mark.slow),
+        pytest.param(("hash", False), id="hash", marks=pytest.mark.slow),
+    ],
+)
+def case(request, tmp_path_factory):
+    """Return a new cluster, its tables' distribution, and whether to begin with a journal."""
+    with braked_cluster(tmp_path_factory.mktemp("braked")) as cluster:
+        yield cluster, *request.param
+
+
+def make_tables(cluster, shape):
+    clause = f"WITH (distribution = '{shape}')"
+    query(cluster.nodes[0], "DROP TABLE IF EXISTS small, big")
+    for name in ("small", "big"):
+        query(cluster.nodes[0], f"CREATE TABLE {name} (id int PRIMARY KEY, n int) {clause}")
+    query(cluster.nodes[0], "INSERT INTO small VALUES (1, 0)")
+    for first in range(0, ROWS, 1000):
+        query(cluster.nodes[0], f"INSERT INTO big SELECT {first} + generate_series(1, 1000), 0")
 
 
 @contextlib.contextmanager
@@ -110,52 +131,9 @@ def sizes_of_commits(lines):
     return [count for each in text.split("COMMIT") if (count := each.count("public.big"))]
 
 
-@pytest.mark.parametrize(
-    ("shape", "has_journal"),
-    [("home", True), ("hash", True), ("home", False), ("hash", False)],
-)
-def test_feeds_backups_and_stale_reads(tmp_path, monkeypatch, shape, has_journal):
-    """Without a journal at first, the slot and the archived log begin amid the commit."""
-    with braked_cluster(tmp_path, monkeypatch, shape) as cluster:
-        node, archived = cluster.nodes[2], Archived(cluster.nodes, tmp_path)
-        readers, unlogged = stale_readers(cluster), Archived(cluster.nodes, tmp_path / "unlogged")
-
-        def archive():
-            archived.archiver.step()
-            archived.back_up()
-            archived.archiver.step()
-            return archived.mark()
-
-        if has_journal:
-            query(node, SLOT)
-            archive()
-        with amid_commit(cluster) as (pool, take_steps):
-            check_stale_reads(cluster, readers, take_steps)
-            backup = pool.submit(unlogged.back_up)
-            take_steps(backup.done)
-            feed = pool.submit(query, node, CHANGES if has_journal else SLOT)
-            moment = pool.submit(archive)
-            take_steps(lambda: feed.done() and moment.done())
-        await_commit(readers)
-        query(node, "UPDATE big SET n = 2 WHERE id = 1")
-        sizes = sizes_of_commits(feed.result()) if has_journal else []
-        sizes += sizes_of_commits(query(node, CHANGES))
-        assert sizes == [ROWS, 1] or (sizes == [1] and not has_journal)
-        archived.mark()
-        archived.archiver.step()
-        archived.archiver.close()
-        assert archived.compare_all() == 2 + has_journal
-        for rows in (
-            archived.rows(moment.result(), "big"),
-            unlogged.rows(backup.result().timestamp, "big"),
-        ):
-            assert (len(rows), len({n for _, n in rows})) == (ROWS, 1)
-
-
-def test_canary_a_timestamp_is_closed_amid_the_chunks(tmp_path, monkeypatch):
-    with braked_cluster(
-        tmp_path, monkeypatch, "home", planted_node.closes_above_intents
-    ) as cluster:
+def test_canary_a_timestamp_is_closed_amid_the_chunks(tmp_path):
+    with braked_cluster(tmp_path, planted_node.closes_above_intents) as cluster:
+        make_tables(cluster, "home")
         readers = stale_readers(cluster)
         with (
             amid_commit(cluster) as (_, take_steps),
@@ -164,14 +142,54 @@ def test_canary_a_timestamp_is_closed_amid_the_chunks(tmp_path, monkeypatch):
             check_stale_reads(cluster, readers, take_steps)
 
 
-def test_a_time_amid_a_long_commit_is_read_at_every_node_and_leader(tmp_path, monkeypatch):
+def test_feeds_backups_and_stale_reads(case, tmp_path):
+    """Without a journal at first, the slot and the archived log begin amid the commit."""
+    cluster, shape, has_journal = case
+    make_tables(cluster, shape)
+    node, archived = cluster.nodes[2], Archived(cluster.nodes, tmp_path)
+    readers, unlogged = stale_readers(cluster), Archived(cluster.nodes, tmp_path / "unlogged")
+
+    def archive():
+        archived.archiver.step()
+        archived.back_up()
+        archived.archiver.step()
+        return archived.mark()
+
+    if has_journal:
+        query(node, SLOT)
+        archive()
+    with amid_commit(cluster) as (pool, take_steps):
+        check_stale_reads(cluster, readers, take_steps)
+        backup = pool.submit(unlogged.back_up)
+        take_steps(backup.done)
+        feed = pool.submit(query, node, CHANGES if has_journal else SLOT)
+        moment = pool.submit(archive)
+        take_steps(lambda: feed.done() and moment.done())
+    await_commit(readers)
+    query(node, "UPDATE big SET n = 2 WHERE id = 1")
+    sizes = sizes_of_commits(feed.result()) if has_journal else []
+    sizes += sizes_of_commits(query(node, CHANGES))
+    assert sizes == [ROWS, 1] or (sizes == [1] and not has_journal)
+    archived.mark()
+    archived.archiver.step()
+    archived.archiver.close()
+    assert archived.compare_all() == 2 + has_journal
+    for rows in (
+        archived.rows(moment.result(), "big"),
+        unlogged.rows(backup.result().timestamp, "big"),
+    ):
+        assert (len(rows), len({n for _, n in rows})) == (ROWS, 1)
+
+
+def test_a_time_amid_a_long_commit_is_read_at_every_node_and_leader(case):
     """The commit was decided before that time, so all of it belongs to the past."""
-    with braked_cluster(tmp_path, monkeypatch, "home") as cluster:
-        leader = home_leader(cluster, "big")
-        with amid_commit(cluster):
-            ((moment,),) = query(leader, NOW)
-            query(leader, "SELECT pg_sleep(0.02); UPDATE small SET n = 1")
-        past = f"SELECT sum(big.n), max(small.n) FROM big, small AS OF SYSTEM TIME '{moment}'"
-        assert [query(node, past) for node in cluster.nodes] == [[(ROWS, 0)]] * 3
-        assert leader.stop() == 0
-        assert [query(node, past) for node in cluster.running()] == [[(ROWS, 0)]] * 2
+    cluster, *_ = case
+    make_tables(cluster, "home")
+    leader = home_leader(cluster, "big")
+    with amid_commit(cluster):
+        ((moment,),) = query(leader, NOW)
+        query(leader, "SELECT pg_sleep(0.02); UPDATE small SET n = 1")
+    past = f"SELECT sum(big.n), max(small.n) FROM big, small AS OF SYSTEM TIME '{moment}'"
+    assert [query(node, past) for node in cluster.nodes] == [[(ROWS, 0)]] * 3
+    assert leader.stop() == 0
+    assert [query(node, past) for node in cluster.running()] == [[(ROWS, 0)]] * 2

@@ -33,20 +33,6 @@ def state_of(node: NodeProcess, node_id: int) -> str:
     return str(state)
 
 
-def test_three_nodes_need_each_other(tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        node_id = cluster.node_ids()[2]
-        for flags in ([], ["--dry-run"]):
-            done = run_to_end(
-                ["node", "decommission", str(node_id), *flags, "--url", url(cluster.nodes[0])]
-            )
-            assert done.returncode == 1
-            assert "with 2 of 3 replicas: add a node first" in done.stderr
-        assert state_of(cluster.nodes[0], node_id) == "active"
-        with pytest.raises(psycopg.errors.UndefinedObject, match="node 99 does not exist"):
-            query(cluster.nodes[0], "ALTER CLUSTER DECOMMISSION NODE 99")
-
-
 def test_a_node_is_decommissioned_under_load(tmp_path: Path) -> None:
     """The leader itself: clients at the other nodes notice nothing."""
     with running_cluster(tmp_path, 4) as cluster:

@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_sparingly
 from tests.lib.node_process import NodeFailed, NodeProcess, run_to_end
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
 ORDERS = list(itertools.permutations(range(3)))
@@ -46,7 +47,7 @@ def form(directory: Path, order: tuple[int, ...], seed: int, pause_max: float) -
         seconds = time.monotonic() - began - sum(pauses)
         assert len(cluster_ids(cluster)) == 1
         assert sorted(cluster.node_ids()) == [1, 2, 3]
-        wait_for(lambda: voters(cluster), 20, "three voters in all groups")
+        wait_sparingly(lambda: voters(cluster), 20, "three voters in all groups")
         query(cluster.nodes[2], "CREATE TABLE t (a int)")
         query(cluster.nodes[1], "INSERT INTO t VALUES (1)")
         for node in cluster.nodes:
@@ -59,21 +60,25 @@ def form(directory: Path, order: tuple[int, ...], seed: int, pause_max: float) -
         cluster.close()
 
 
-def test_three_nodes_at_once_form_one_cluster(tmp_path: Path) -> None:
-    seconds = form(tmp_path, (0, 1, 2), 1, 0.0)
+@pytest.mark.parametrize(
+    ("order", "pause_max", "seconds_max"),
+    [
+        ((2, 1, 0), 2.0, SLOW_MACHINE_SECONDS),
+        pytest.param((0, 1, 2), 0.0, SLOW_MACHINE_SECONDS, marks=pytest.mark.slow),
+        *(
+            pytest.param(order, 10.0, READY_AFTER_LAST_SECONDS, marks=pytest.mark.slow)
+            for order in ORDERS
+        ),
+    ],
+)
+def test_any_order_and_any_pauses(
+    tmp_path: Path, order: tuple[int, ...], pause_max: float, seconds_max: float
+) -> None:
+    seconds = form(tmp_path, order, random.randrange(1 << 30), pause_max)
     print(f"ready {seconds:.1f} s after the last start")
-    assert seconds < SLOW_MACHINE_SECONDS
+    assert seconds < seconds_max
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("order", ORDERS)
-def test_any_order_and_any_pauses(tmp_path: Path, order: tuple[int, ...]) -> None:
-    seconds = form(tmp_path, order, random.randrange(1 << 30), 10.0)
-    print(f"ready {seconds:.1f} s after the last start")
-    assert seconds < READY_AFTER_LAST_SECONDS
-
-
-@pytest.mark.slow
 def test_five_at_once_have_one_cluster_id(tmp_path: Path) -> None:
     cluster = ClusterProcess(tmp_path, 5)
     cluster.rpc.sort()
@@ -87,81 +92,96 @@ def test_five_at_once_have_one_cluster_id(tmp_path: Path) -> None:
         cluster.close()
 
 
-def test_a_restarted_cluster_is_the_same_one(tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        query(cluster.nodes[0], "CREATE TABLE kept (a int)")
-        query(cluster.nodes[1], "INSERT INTO kept SELECT generate_series(1, 500)")
-        before = cluster_ids(cluster)
-        ids = cluster.node_ids()
-        for node in cluster.nodes:
-            node.kill()
-        cluster.start((2, 0, 1))
-        assert cluster_ids(cluster) == before
-        assert cluster.node_ids() == ids
-        for node in cluster.nodes:
-            assert query(node, "SELECT count(*) FROM kept") == [(500,)]
+@pytest.fixture(scope="module")
+def shared(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess]:
+    with running_cluster(tmp_path_factory.mktemp("formed")) as cluster:
+        yield cluster
 
 
-def test_health_tells_the_truth_about_the_quorum(tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        node = cluster.nodes[0]
-        wait_for(lambda: http(node, "/health/ready")[0] == 200, 20, "readiness")
-        cluster.nodes[1].kill()
-        cluster.nodes[2].kill()
-        wait_for(lambda: http(node, "/health/ready")[0] == 503, 20, "loss of the quorum")
-        assert http(node, "/health/live")[0] == 200
-        assert http(node, "/healthz")[0] == 200
-        cluster.nodes[1].start()
-        wait_for(lambda: http(node, "/health/ready")[0] == 200, 20, "the quorum again")
+@pytest.fixture
+def cluster(shared: ClusterProcess) -> ClusterProcess:
+    """Return the cluster, after starting the nodes that an earlier test has killed."""
+    if killed := [place for place, node in enumerate(shared.nodes) if node not in shared.running()]:
+        shared.start(killed)
+    alive = "SELECT count(*) FROM [SHOW NODES] WHERE liveness = 'alive'"
+    wait_sparingly(
+        lambda: all(query(node, alive) == [(3,)] for node in shared.nodes), 30, "three nodes"
+    )
+    return shared
 
 
-def test_node_with_a_lost_disk_is_refused_with_an_explanation(tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        lost = cluster.nodes[2]
-        lost.kill()
-        shutil.rmtree(lost.store)
-        with pytest.raises(NodeFailed, match="is a member with another store"):
-            lost.start()
-        told = wait_for(
-            lambda: [
-                row
-                for node in cluster.nodes[:2]
-                for row in http(node, "/cluster/status")[1]["refusals"]
-            ],
-            10,
-            "a refusal",
-        )
-        assert any("another store" in str(row) for row in told)
+def test_a_restarted_cluster_is_the_same_one(cluster: ClusterProcess) -> None:
+    query(cluster.nodes[0], "CREATE TABLE restarted (a int)")
+    query(cluster.nodes[1], "INSERT INTO restarted SELECT generate_series(1, 500)")
+    before = cluster_ids(cluster)
+    ids = cluster.node_ids()
+    for node in cluster.nodes:
+        node.kill()
+    cluster.start((2, 0, 1))
+    assert cluster_ids(cluster) == before
+    assert cluster.node_ids() == ids
+    for node in cluster.nodes:
+        assert query(node, "SELECT count(*) FROM restarted") == [(500,)]
 
 
-def test_a_node_that_is_lost_is_forgotten_and_replaced(tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        keeper, lost = cluster.nodes[0], cluster.nodes[2]
-        query(keeper, "CREATE TABLE kept (id int PRIMARY KEY)")
-        query(keeper, "INSERT INTO kept SELECT generate_series(1, 500)")
-        node_id = cluster.node_ids()[2]
-        url = f"postgresql://nodedb@{keeper.host}:{keeper.port}/nodedb"
-        forget = ["node", "forget", str(node_id), "--url", url]
+def test_health_tells_the_truth_about_the_quorum(cluster: ClusterProcess) -> None:
+    node = cluster.nodes[0]
+    wait_sparingly(lambda: http(node, "/health/ready")[0] == 200, 20, "readiness")
+    cluster.nodes[1].kill()
+    cluster.nodes[2].kill()
+    wait_sparingly(lambda: http(node, "/health/ready")[0] == 503, 20, "loss of the quorum")
+    assert http(node, "/health/live")[0] == 200
+    assert http(node, "/healthz")[0] == 200
+    cluster.nodes[1].start()
+    wait_sparingly(lambda: http(node, "/health/ready")[0] == 200, 20, "the quorum again")
+
+
+def test_a_node_that_is_lost_is_forgotten_and_replaced(cluster: ClusterProcess) -> None:
+    keeper, lost = cluster.nodes[0], cluster.nodes[2]
+    query(keeper, "CREATE TABLE kept (id int PRIMARY KEY)")
+    query(keeper, "INSERT INTO kept SELECT generate_series(1, 500)")
+    node_id = cluster.node_ids()[2]
+    url = f"postgresql://nodedb@{keeper.host}:{keeper.port}/nodedb"
+    forget = ["node", "forget", str(node_id), "--url", url]
+    done = run_to_end(forget)
+    assert done.returncode == 1
+    assert f"node {node_id} is alive" in done.stderr
+    lost.kill()
+    wait_sparingly(lambda: liveness(keeper, node_id) == "dead", 30, "its death")
+    for _ in range(2):
         done = run_to_end(forget)
-        assert done.returncode == 1
-        assert f"node {node_id} is alive" in done.stderr
-        lost.kill()
-        wait_for(lambda: liveness(keeper, node_id) == "dead", 30, "its death")
-        for _ in range(2):
-            done = run_to_end(forget)
-            assert (done.returncode, done.stderr) == (0, "")
-        assert liveness(keeper, node_id) == ""
-        query(keeper, "INSERT INTO kept VALUES (0)")
-        # With its old store it is told that it is no member any more.
-        with pytest.raises(NodeFailed, match=f"node_id {node_id} was removed from the cluster"):
-            lost.start()
-        shutil.rmtree(lost.store)
-        # The same machine, with an empty disk, is a new node.
+        assert (done.returncode, done.stderr) == (0, "")
+    assert liveness(keeper, node_id) == ""
+    query(keeper, "INSERT INTO kept VALUES (0)")
+    # With its old store it is told that it is no member any more.
+    with pytest.raises(NodeFailed, match=f"node_id {node_id} was removed from the cluster"):
         lost.start()
-        wait_for(cluster.is_whole, 60, "three voters again")
-        assert cluster.node_ids()[2] > 3
-        cluster.nodes[1].kill()
-        assert query(lost, "SELECT count(*) FROM kept") == [(501,)]
+    shutil.rmtree(lost.store)
+    # The same machine, with an empty disk, is a new node.
+    lost.start()
+    wait_sparingly(cluster.is_whole, 60, "three voters again")
+    assert cluster.node_ids()[2] > 3
+    cluster.nodes[1].kill()
+    assert query(lost, "SELECT count(*) FROM kept") == [(501,)]
+
+
+def test_node_with_a_lost_disk_is_refused_with_an_explanation(cluster: ClusterProcess) -> None:
+    """This comes last, because the node does not come back."""
+    lost = cluster.nodes[2]
+    lost.kill()
+    shutil.rmtree(lost.store)
+    with pytest.raises(NodeFailed, match="is a member with another store"):
+        lost.start()
+    told = wait_sparingly(
+        lambda: [
+            row
+            for node in cluster.nodes[:2]
+            for row in http(node, "/cluster/status")[1]["refusals"]
+        ],
+        10,
+        "a refusal",
+    )
+    assert any("another store" in str(row) for row in told)
 
 
 def liveness(node: NodeProcess, node_id: int) -> str:

@@ -17,7 +17,7 @@ from tests.lib.cluster_process import (
     http,
     query,
     running_cluster,
-    wait_for,
+    wait_sparingly,
     wait_until_closed,
 )
 from tests.lib.releases import RELEASES, unpack
@@ -60,6 +60,28 @@ def test_each_node_shows_all(cluster: ClusterProcess) -> None:
             assert abs(row["clock_offset_ms"]) <= row["clock_uncertainty_ms"] + 1
         assert events(node, "setting changed") == ["rebalance_interval was set to 1h"]
         assert sorted(events(node, "node joined")) == ["node 2 has joined", "node 3 has joined"]
+
+
+@pytest.mark.parametrize("cluster", ["1"], indirect=True)
+def test_health_queries_do_not_wake_quiescent_groups(cluster: ClusterProcess) -> None:
+    node = cluster.nodes[0]
+    groups = "SELECT term, last_index, quiescent FROM [SHOW RAFT GROUPS]"
+    samples = "SHOW NODE HISTORY FOR '1 hour' STEP '10 s'"
+    connection = node.connect()
+    fell_asleep: tuple[object, int] = (None, 0)
+
+    def sleeps_on() -> bool:
+        """Tell whether all have sampled since. On a busy machine a suspicion wakes groups."""
+        nonlocal fell_asleep
+        for what in ("NODE HEALTH", "ALERTS", "EVENTS", "LOCK WAITS"):
+            connection.execute(f"SHOW {what}")
+        count = connection.execute(samples).rowcount
+        state = connection.execute(groups).fetchall()
+        if state != fell_asleep[0] or not all(row[2] for row in state):
+            fell_asleep = state, count
+        return count >= fell_asleep[1] + 3
+
+    wait_sparingly(sleeps_on, SECONDS, "time asleep")
 
 
 @pytest.mark.parametrize(
@@ -124,6 +146,26 @@ def test_a_forwarded_statement_is_counted_once(
         assert query(gateway, summed) == []
 
 
+@pytest.mark.parametrize("cluster", ["1"], indirect=True)
+def test_health_reports_follow_a_leader_through_death_and_restart(cluster: ClusterProcess) -> None:
+    leader, witness = cluster.leader(), followers(cluster)[0]
+    node_id, changes = id_of(leader), len(events(witness, "leader changed"))
+    lag = f"SELECT replication_lag_entries FROM [SHOW NODE HEALTH] WHERE node_id = {node_id}"
+    leader.kill()
+    dead = wait_sparingly(lambda: events(witness, "node dead"), SECONDS, "its death")
+    assert dead == [f"node {node_id} does not answer and is taken for dead"]
+    wait_sparingly(lambda: len(events(witness, "leader changed")) > changes, SECONDS, "a leader")
+    fresh_table(witness)
+    assert query(witness, lag)[0][0] > 0
+    leader.start()
+    wait_sparingly(lambda: events(leader, "node back"), SECONDS, "its return")
+    wait_sparingly(lambda: query(witness, lag) == [(0,)], SECONDS, "its catching up")
+    assert events(leader, "node dead") == dead
+    assert alerted(witness, "NodedbNodeDown") == []
+    sampled = "SELECT count(DISTINCT node_id) FROM [SHOW NODE HISTORY]"
+    wait_sparingly(lambda: query(witness, sampled) == [(3,)], SECONDS, "samples of all")
+
+
 def test_a_wrong_clock_is_named_by_all(cluster: ClusterProcess) -> None:
     wrong = followers(cluster)[0]
     assert http(wrong, "/debug/fault", {"clock_offset_ms": -60_000})[0] == 200
@@ -146,7 +188,7 @@ def test_without_a_quorum_a_node_still_shows_and_reads(cluster: ClusterProcess) 
         node.signal(signal.SIGSTOP)
     try:
         assert alerted(last, "NodedbNodeDown") == gone
-        wait_for(lambda: alerted(last, "NodedbNoQuorum"), SECONDS, "the lack of a quorum")
+        wait_sparingly(lambda: alerted(last, "NodedbNoQuorum"), SECONDS, "the lack of a quorum")
         rows = {row["node_id"]: row for row in shown(last, "SHOW NODE HEALTH")}
         assert [(rows[n]["answers"], rows[n]["memory_bytes"]) for n in gone] == [(False, None)] * 2
         assert "no leader within reach" in rows[id_of(last)]["reasons"]
@@ -165,62 +207,17 @@ def test_without_a_quorum_a_node_still_shows_and_reads(cluster: ClusterProcess) 
         for node in (silent, other):
             node.signal(signal.SIGCONT)
     for name in ("NodedbNodeDown", "NodedbNoQuorum"):
-        wait_for(lambda name=name: not alerted(last, name), SECONDS, f"the end of {name}")
+        wait_sparingly(lambda name=name: not alerted(last, name), SECONDS, f"the end of {name}")
 
 
-@pytest.mark.slow
-def test_health_reports_follow_a_leader_through_death_and_restart(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
-        leader, witness = cluster.leader(), followers(cluster)[0]
-        node_id, changes = id_of(leader), len(events(witness, "leader changed"))
-        lag = f"SELECT replication_lag_entries FROM [SHOW NODE HEALTH] WHERE node_id = {node_id}"
-        leader.kill()
-        dead = wait_for(lambda: events(witness, "node dead"), SECONDS, "its death")
-        assert dead == [f"node {node_id} does not answer and is taken for dead"]
-        wait_for(lambda: len(events(witness, "leader changed")) > changes, SECONDS, "a leader")
-        fresh_table(witness)
-        assert query(witness, lag)[0][0] > 0
-        leader.start()
-        wait_for(lambda: events(leader, "node back"), SECONDS, "its return")
-        wait_for(lambda: query(witness, lag) == [(0,)], SECONDS, "its catching up")
-        assert events(leader, "node dead") == dead
-        assert alerted(witness, "NodedbNodeDown") == []
-        sampled = "SELECT count(DISTINCT node_id) FROM [SHOW NODE HISTORY]"
-        wait_for(lambda: query(witness, sampled) == [(3,)], SECONDS, "samples of all")
-
-
-@pytest.mark.slow
-def test_health_queries_do_not_wake_quiescent_groups(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
-        node = cluster.nodes[0]
-        groups = "SELECT term, last_index, quiescent FROM [SHOW RAFT GROUPS]"
-        samples = "SHOW NODE HISTORY FOR '1 hour' STEP '10 s'"
-        connection = node.connect()
-        fell_asleep: tuple[object, int] = (None, 0)
-
-        def sleeps_on() -> bool:
-            """Tell whether all have sampled since. On a busy machine a suspicion wakes groups."""
-            nonlocal fell_asleep
-            for what in ("NODE HEALTH", "ALERTS", "EVENTS", "LOCK WAITS"):
-                connection.execute(f"SHOW {what}")
-            count = connection.execute(samples).rowcount
-            state = connection.execute(groups).fetchall()
-            if state != fell_asleep[0] or not all(row[2] for row in state):
-                fell_asleep = state, count
-            return count >= fell_asleep[1] + 3
-
-        wait_for(sleeps_on, SECONDS, "time asleep")
-
-
-@pytest.mark.slow
 def test_a_decommissioned_seed_leaves_no_trace_that_alerts(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 4, "--num-groups", "1") as cluster:
         seed, staying = cluster.nodes[0], cluster.nodes[1:]
         node_id, node = id_of(seed), staying[0]
         active = "SELECT count(*) FROM [SHOW NODES] WHERE state = 'active'"
-        wait_for(lambda: query(node, active) == [(4,)], SECONDS, "four members")
+        wait_sparingly(lambda: query(node, active) == [(4,)], SECONDS, "four members")
         query(node, f"ALTER CLUSTER DECOMMISSION NODE {node_id}")
-        wait_for(lambda: seed.has_ended, SECONDS, "its end")
+        wait_sparingly(lambda: seed.has_ended, SECONDS, "its end")
         assert events(node, "node decommissioned") or events(node, "node removed")
 
         def is_clean(each: NodeProcess) -> bool:
@@ -233,14 +230,13 @@ def test_a_decommissioned_seed_leaves_no_trace_that_alerts(tmp_path: Path) -> No
                 and not alerted(each, "NodedbNodeDown")
             )
 
-        wait_for(lambda: all(map(is_clean, staying)), SECONDS, "peers without the seed")
+        wait_sparingly(lambda: all(map(is_clean, staying)), SECONDS, "peers without the seed")
         assert node.stop() == 0
         node.start()  # With the same --join.
-        wait_for(lambda: all(map(is_clean, staying)), SECONDS, "peers without the seed")
+        wait_sparingly(lambda: all(map(is_clean, staying)), SECONDS, "peers without the seed")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("groups", ["1", "3"])
+@pytest.mark.parametrize("groups", ["3", pytest.param("1", marks=pytest.mark.slow)])
 def test_a_leader_whose_disk_is_nearly_full(tmp_path: Path, groups: str) -> None:
     """It says so, others lead, and what clients write at any node succeeds."""
     # More than the node allocates for itself, so that others can take some of it.
@@ -251,15 +247,17 @@ def test_a_leader_whose_disk_is_nearly_full(tmp_path: Path, groups: str) -> None
     with small_disk(short.store, 3 * TAIL_BYTES_MAX) as disk:
         try:
             cluster.start()
-            wait_for(cluster.is_whole, SECONDS, "three voters")
+            wait_sparingly(cluster.is_whole, SECONDS, "three voters")
             node_id, other = id_of(short), cluster.nodes[1]
             led = f"SELECT 1 FROM [SHOW RAFT GROUPS] WHERE leader_id = {node_id}"
-            wait_for(lambda: query(short, led), SECONDS, "a lead")
+            wait_sparingly(lambda: query(short, led), SECONDS, "a lead")
             fresh_table(other)
             with (disk / "filler").open("wb") as filler:
                 os.posix_fallocate(filler.fileno(), 0, shutil.disk_usage(disk).free - 16 * MIB)
-            wait_for(lambda: alerted(other, "NodedbRoomFull") == [node_id], SECONDS, "the alert")
-            wait_for(lambda: not query(other, led), SECONDS, "other leaders")
+            wait_sparingly(
+                lambda: alerted(other, "NodedbRoomFull") == [node_id], SECONDS, "the alert"
+            )
+            wait_sparingly(lambda: not query(other, led), SECONDS, "other leaders")
             for number, node in enumerate(cluster.nodes * 10, 2):
                 query(node, f"INSERT INTO t VALUES ({number}, 0)")
                 query(node, f"BEGIN; INSERT INTO t VALUES (-{number}, 0); COMMIT")
@@ -267,14 +265,13 @@ def test_a_leader_whose_disk_is_nearly_full(tmp_path: Path, groups: str) -> None
             assert events(other, "disk full") == [f"node {node_id} has no free space for more rows"]
             assert "no free space is left" in short.log()
             (disk / "filler").unlink()
-            wait_for(lambda: events(other, "disk has room"), SECONDS, "room")
+            wait_sparingly(lambda: events(other, "disk has room"), SECONDS, "room")
             assert alerted(other, "NodedbRoomFull") == []
         finally:
             cluster.close()
             print(cluster.logs())
 
 
-@pytest.mark.slow
 def test_amid_an_upgrade_older_nodes_are_not_taken_for_dead(tmp_path: Path) -> None:
     old = unpack(RELEASES[-1], tmp_path / "old")
     with running_cluster(tmp_path, environment=old) as cluster:
@@ -284,7 +281,7 @@ def test_amid_an_upgrade_older_nodes_are_not_taken_for_dead(tmp_path: Path) -> N
         node.start()
         told = f"SELECT answers, version = '{RELEASE}' FROM [SHOW NODE HEALTH] ORDER BY 2"
         expected = [(True, False), (True, False), (True, True)]
-        wait_for(lambda: query(node, told) == expected, SECONDS, "answers of all")
+        wait_sparingly(lambda: query(node, told) == expected, SECONDS, "answers of all")
         assert alerted(node, "NodedbNodeDown") == []
         starts = [f"node {id_of(each)} has started" for each in (*cluster.nodes, node)]
         assert sorted(events(node, "node started")) == sorted(starts)

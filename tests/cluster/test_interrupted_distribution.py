@@ -7,13 +7,13 @@ import pytest
 from psycopg import errors
 
 from tests.lib.archived import Archived, url_of
-from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_sparingly
 from tests.lib.node_process import run_to_end
 from tests.lib.online_load import Statement
 from tests.lib.redistributed import LONG_LENGTH, rows_of
 from tests.lib.servers import has_spread
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(400), pytest.mark.distribution("auto")]
+pytestmark = [pytest.mark.timeout(400), pytest.mark.distribution("auto")]
 ROWS, GATE_ROW = 6000, 5500
 WAIT_SECONDS = 60
 BOTH_WAYS = pytest.mark.parametrize(("start", "end"), [("home", "hash"), ("hash", "home")])
@@ -35,7 +35,7 @@ PROGRESS = "SELECT phase, tuples_done FROM pg_stat_progress_create_index"
 def cluster(tmp_path_factory):
     flags = "--gc-ttl-seconds", "1"
     with running_cluster(tmp_path_factory.mktemp("nodes"), 3, *flags) as started:
-        wait_for(lambda: has_spread(started), WAIT_SECONDS, "rows led by every node")
+        wait_sparingly(lambda: has_spread(started), WAIT_SECONDS, "rows led by every node")
         yield started
 
 
@@ -54,7 +54,7 @@ def held_amid_the_copy(node, watcher, wanted):
     keeper.execute("SELECT pg_advisory_lock(1)")
     statement = Statement(node, change_to(wanted))
     waiting = "SELECT 1 FROM pg_locks WHERE locktype = 'advisory' AND NOT granted"
-    wait_for(lambda: query(watcher, waiting), WAIT_SECONDS, "copy at the gate")
+    wait_sparingly(lambda: query(watcher, waiting), WAIT_SECONDS, "copy at the gate")
     ((phase, done),) = query(watcher, PROGRESS)
     assert (phase, 0 < done < GATE_ROW) == ("copying rows", True)
     return keeper, statement
@@ -90,13 +90,16 @@ def keys_in(node, distribution):
     return query(node, text, distribution == "hash")[0][0]
 
 
-@pytest.mark.parametrize("fault", ["cancel", "kill"])
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("fault", ["kill", "cancel"])
 @BOTH_WAYS
 def test_a_change_that_is_stopped_loses_nothing_and_leaves_nothing(cluster, start, end, fault):
     node = cluster.leader(0)  # It also has the job of clearing the copy.
     other = next(each for each in cluster.nodes if each is not node)
     make_table(other, start)
-    wait_for(lambda: keys_in(other, end) < 100, WAIT_SECONDS, "cleared tables of earlier tests")
+    wait_sparingly(
+        lambda: keys_in(other, end) < 100, WAIT_SECONDS, "cleared tables of earlier tests"
+    )
     keeper, statement = held_amid_the_copy(node, other, end)
     assert keys_in(other, end) > 1000
     write_on_both_sides(other, 1)
@@ -110,7 +113,7 @@ def test_a_change_that_is_stopped_loses_nothing_and_leaves_nothing(cluster, star
     keeper.close()
     if fault == "kill":
         node.start(WAIT_SECONDS)
-    wait_for(lambda: keys_in(other, end) < 100, WAIT_SECONDS, "cleared copy")
+    wait_sparingly(lambda: keys_in(other, end) < 100, WAIT_SECONDS, "cleared copy")
     assert query(other, PROGRESS) == []
     assert state_of(node) == (start, rows)
     query(other, "SET lock_timeout = '30s'; BEGIN; LOCK TABLE t; COMMIT")
@@ -118,9 +121,16 @@ def test_a_change_that_is_stopped_loses_nothing_and_leaves_nothing(cluster, star
     assert state_of(other) == (end, rows)
 
 
-@BOTH_WAYS
+@pytest.mark.parametrize(
+    ("start", "end", "restore_count"),
+    [
+        ("hash", "home", 2),
+        pytest.param("home", "hash", 5, marks=pytest.mark.slow),
+        pytest.param("hash", "home", 5, marks=pytest.mark.slow),
+    ],
+)
 def test_backups_and_moments_before_amid_and_after_a_change_are_restored(
-    cluster, tmp_path, start, end
+    cluster, tmp_path, start, end, restore_count
 ):
     node, other, third = cluster.nodes
     make_table(node, start)
@@ -155,7 +165,7 @@ def test_backups_and_moments_before_amid_and_after_a_change_are_restored(
     archived.archiver.close()
     assert archived.compare_all() == 4
     assert [each for each, _ in expected.values()] == [start, start, end, start, start]
-    for choice, state in expected.items():
+    for choice, state in list(expected.items())[:restore_count]:
         words = "restore", archived.location, *choice, "--database", "nodedb=restored"
         done = run_to_end([*words, "--url", url_of(third)], WAIT_SECONDS)
         assert done.returncode == 0, done.stderr
@@ -165,6 +175,7 @@ def test_backups_and_moments_before_amid_and_after_a_change_are_restored(
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.sample(1)
 @BOTH_WAYS
 def test_a_change_is_refused_if_another_node_lacks_the_space(tmp_path, start, end):
     cluster = ClusterProcess(tmp_path, 3)
@@ -172,12 +183,14 @@ def test_a_change_is_refused_if_another_node_lacks_the_space(tmp_path, start, en
     small.flags += ["--map-bytes", str(64 << 20)]
     try:
         cluster.start()
-        wait_for(lambda: has_spread(cluster), WAIT_SECONDS, "rows led by every node")
+        wait_sparingly(lambda: has_spread(cluster), WAIT_SECONDS, "rows led by every node")
         query(node, f"CREATE TABLE t (id int PRIMARY KEY, b text) WITH (distribution = '{start}')")
         insert = "INSERT INTO t SELECT g, repeat('b', 900) FROM generate_series(%s::int, %s) g"
         for first in range(0, 28_000, 1000):
             query(node, insert, first, first + 999)
-        wait_for(lambda: small.metric("nodedb_store_room_bytes") < 36 << 20, WAIT_SECONDS, "use")
+        wait_sparingly(
+            lambda: small.metric("nodedb_store_room_bytes") < 36 << 20, WAIT_SECONDS, "use"
+        )
         before, small_id = keys_in(node, end), cluster.node_ids()[2]
         for text in (change_to(end), f"BEGIN; {change_to(end)}"):
             with pytest.raises(errors.DiskFull, match="could not change the distribution") as error:

@@ -9,10 +9,10 @@ import psycopg
 import pytest
 
 from tests.doctor.practice import run_doctor, url
-from tests.lib.cluster_process import ClusterProcess, query, wait_for
+from tests.lib.cluster_process import ClusterProcess, query, wait_sparingly
 from tests.lib.node_process import run_to_end, running
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(180), pytest.mark.distribution("auto")]
+pytestmark = [pytest.mark.timeout(180), pytest.mark.distribution("auto")]
 SECONDS = 90
 REGIONS = "us", "us", "eu", "eu", "eu"
 """The bootstrap node is in the smaller region, so every majority has to move."""
@@ -32,7 +32,7 @@ def cluster(tmp_path_factory):
     try:
         first = cluster.start().nodes[2]
         active = "SELECT count(*) FROM [SHOW NODES] WHERE state = 'active'"
-        wait_for(lambda: query(first, active) == [(5,)], SECONDS, "five nodes")
+        wait_sparingly(lambda: query(first, active) == [(5,)], SECONDS, "five nodes")
         yield cluster
     finally:
         cluster.close()
@@ -52,7 +52,9 @@ def refusal(node, database, text):
 
 
 def wait_for_place(node, database, *place):
-    wait_for(lambda: query(node, PLACE, database) == [place], SECONDS, f"{database} at {place}")
+    wait_sparingly(
+        lambda: query(node, PLACE, database) == [place], SECONDS, f"{database} at {place}"
+    )
 
 
 def findings(node):
@@ -115,7 +117,7 @@ def test_a_locality_follows_its_database(cluster, tmp_path):
     done = run_to_end(["backup", backups, "--url", url(node)])
     assert done.returncode == 0, done.stderr
     query(node, "ALTER DATABASE second RESET nodedb.replica_locality")
-    wait_for(lambda: query(node, PLACE, "second")[0][1] == BOTH, SECONDS, "an ordinary group")
+    wait_sparingly(lambda: query(node, PLACE, "second")[0][1] == BOTH, SECONDS, "an ordinary group")
     query(node, "DROP DATABASE second")
     restore = ["restore", backups, "--database", "second", "--url"]
     done = run_to_end([*restore, url(node)])
@@ -142,7 +144,7 @@ def test_losing_the_smaller_region_stops_nothing(cluster):
     query(node, "INSERT INTO spread SELECT generate_series(1, 200), 0")
     wait_for_place(node, "west", US, BOTH, True)
     settled = [(EU, True), (US, False)]
-    wait_for(lambda: query(node, LOSSES) == settled, SECONDS, "all majorities in one region")
+    wait_sparingly(lambda: query(node, LOSSES) == settled, SECONDS, "all majorities in one region")
     told = findings(node)
     assert "the loss of region=us would stop nothing" in told
     assert "the loss of region=eu would stop the catalog" in told
@@ -154,8 +156,8 @@ def test_losing_the_smaller_region_stops_nothing(cluster):
             return len(run(node, database, f"UPDATE {table} SET n = 1 RETURNING 1")) == count
         return False
 
-    wait_for(lambda: writes("nodedb", "spread", 200), SECONDS, "a write to all hashed rows")
-    wait_for(lambda: writes("west", "t", 2), SECONDS, "a write to the home")
+    wait_sparingly(lambda: writes("nodedb", "spread", 200), SECONDS, "a write to all hashed rows")
+    wait_sparingly(lambda: writes("west", "t", 2), SECONDS, "a write to the home")
     wait_for_place(node, "west", EU, BOTH, False)
     cluster.start([0, 1])
     wait_for_place(node, "west", US, BOTH, True)
@@ -167,7 +169,9 @@ def test_hashed_tables_do_not_depend_on_the_locality_of_another_database(tmp_pat
         node.flags += ["--locality", region]
     with contextlib.closing(cluster):
         node = cluster.start().nodes[0]
-        wait_for(lambda: query(node, LOSSES) == [(EU, True), (US, False)], SECONDS, "all nodes")
+        wait_sparingly(
+            lambda: query(node, LOSSES) == [(EU, True), (US, False)], SECONDS, "all nodes"
+        )
         query(
             node, "CREATE TABLE h WITH (distribution = 'hash') AS SELECT generate_series(1, 50) n"
         )

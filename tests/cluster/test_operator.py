@@ -12,9 +12,17 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from cluster.transport.config import WIRE_VERSION
+from tests.cluster.test_decommission import state_of, url
 from tests.deploy.conftest import make_secrets
 from tests.e2e.test_health import ask
-from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.cluster_process import (
+    ClusterProcess,
+    http,
+    query,
+    running_cluster,
+    wait_for,
+    wait_sparingly,
+)
 from tests.lib.forwarding import home_leader
 from tests.lib.node_process import NodeProcess, run_to_end
 
@@ -76,8 +84,7 @@ def test_every_node_tells_the_same_of_the_cluster(cluster: ClusterProcess) -> No
 
 def test_status_and_info_by_command(cluster: ClusterProcess) -> None:
     node = cluster.nodes[1]
-    url = f"postgresql://nodedb@{node.host}:{node.port}/nodedb"
-    done = run_to_end(["node", "status", "--format", "json", "--url", url])
+    done = run_to_end(["node", "status", "--format", "json", "--url", url(node)])
     assert done.returncode == 0, done.stderr
     status = json.loads(done.stdout)
     assert len(status["nodes"]) == 3
@@ -94,22 +101,20 @@ def test_status_and_info_by_command(cluster: ClusterProcess) -> None:
 
 def test_the_order_of_restarts(cluster: ClusterProcess) -> None:
     node = cluster.nodes[1]
-    url = f"postgresql://nodedb@{node.host}:{node.port}/nodedb"
-    done = run_to_end(["node", "restart-order", "--format", "json", "--url", url])
+    done = run_to_end(["node", "restart-order", "--format", "json", "--url", url(node)])
     assert done.returncode == 0, done.stderr
     found = json.loads(done.stdout)
     assert sorted(one["node_id"] for one in found) == [1, 2, 3]
     assert sorted(group for one in found for group in one["leads"]) == [0, 1, 2, 3]
     assert 0 in found[-1]["leads"]
-    table = run_to_end(["node", "restart-order", "--url", url])
+    table = run_to_end(["node", "restart-order", "--url", url(node)])
     assert "one after the other" in table.stdout
 
 
 def test_debug_zip_collects_reports_from_all_nodes(cluster: ClusterProcess, tmp_path: Path) -> None:
     node = cluster.nodes[1]
-    url = f"postgresql://nodedb@{node.host}:{node.port}/nodedb"
     path = tmp_path / "cluster.zip"
-    done = run_to_end(["debug", "zip", str(path), "--without-statements", "--url", url])
+    done = run_to_end(["debug", "zip", str(path), "--without-statements", "--url", url(node)])
     assert done.returncode == 0, done.stderr
     assert "of 3 nodes, 0 without answer" in done.stdout
     assert path.stat().st_mode & 0o777 == 0o600
@@ -170,6 +175,19 @@ def test_a_table_that_is_written_at_one_node(cluster: ClusterProcess) -> None:
         ]
         query(one, "ALTER TABLE ruled RESET (writer_node)")
         connection.execute("INSERT INTO ruled VALUES (%s)", [7])
+
+
+def test_three_nodes_need_each_other(cluster: ClusterProcess) -> None:
+    node_id = cluster.node_ids()[2]
+    for flags in ([], ["--dry-run"]):
+        done = run_to_end(
+            ["node", "decommission", str(node_id), *flags, "--url", url(cluster.nodes[0])]
+        )
+        assert done.returncode == 1
+        assert "with 2 of 3 replicas: add a node first" in done.stderr
+    assert state_of(cluster.nodes[0], node_id) == "active"
+    with pytest.raises(psycopg.errors.UndefinedObject, match="node 99 does not exist"):
+        query(cluster.nodes[0], "ALTER CLUSTER DECOMMISSION NODE 99")
 
 
 def test_decommission_requests_over_http(cluster: ClusterProcess) -> None:
@@ -234,68 +252,90 @@ def test_metrics_of_the_cluster(cluster: ClusterProcess) -> None:
         ]
 
 
-def test_a_drained_leader_hands_over_and_clients_of_the_others_go_on(tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        query(cluster.nodes[0], "CREATE TABLE t (id int PRIMARY KEY)")
-        leader = home_leader(cluster)
-        others = [node for node in cluster.nodes if node is not leader]
-        pauses: list[float] = []
-        errors: list[str] = []
-        stop = threading.Event()
-
-        def write() -> None:
-            with psycopg.connect(others[0].dsn(), autocommit=True) as connection:
-                number = 0
-                while not stop.is_set():
-                    started = time.monotonic()
-                    try:
-                        connection.execute("INSERT INTO t VALUES (%s)", (number,))
-                    except psycopg.Error as error:
-                        errors.append(f"{error.sqlstate} {error}")
-                    pauses.append(time.monotonic() - started)
-                    number += 1
-
-        writer = threading.Thread(target=write)
-        writer.start()
-        wait_for(lambda: len(pauses) > 20, 20, "writes")
-        drained = run_to_end(["node", "drain", "--url", leader.http_url])
-        assert drained.returncode == 0, drained.stderr
-        assert leader.wait() == 0
-        count = len(pauses)
-        wait_for(lambda: len(pauses) > count + 20, 20, "writes after the drain")
-        stop.set()
-        writer.join(20)
-        assert not errors, errors[:3]
-        # Handed over, not lost: no election timeout was waited for.
-        assert max(pauses) < 2.0, sorted(pauses)[-3:]
-        assert all(is_ready(node) for node in others)
-        leader.start()
-        wait_for(lambda: is_ready(leader), READY_AGAIN_SECONDS, "the drained node ready again")
-        assert query(leader, "SELECT count(*) FROM t") == [(len(pauses),)]
+def is_fast_asleep(cluster: ClusterProcess) -> bool:
+    """Tell whether all groups are quiet, for so long that no leader has a lease any more."""
+    groups = [ask(node, f"/debug/raft/{group}")[1] for node in cluster.nodes for group in (0, 1)]
+    leases = [group["lease_seconds_left"] for group in groups if group["role"] == "leader"]
+    return all(group["is_quiescent"] for group in groups) and not any(leases)
 
 
-def test_a_minority_is_alive_but_not_ready(tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        survivor, *dead = cluster.nodes
-        for node in dead:
-            node.kill()
-        wait_for(lambda: not is_ready(survivor), READY_AGAIN_SECONDS, "the minority not ready")
-        status, body = ask(survivor, "/health/ready")
-        assert (status, body["status"], body["quorum"]) == (503, "not_ready", False)
-        assert body["reasons"]
-        assert ask(survivor, "/health/live")[0] == 200
-        assert ask(survivor, "/healthz")[0] == 200
-        command = run_to_end(["node", "ready", "--url", survivor.http_url])
-        assert command.returncode == 1
-        assert "is not ready: " in command.stderr
-        # It can still be stopped in order: there is nobody to hand anything to.
+def test_quiescent_cluster_wakes_for_a_statement_at_any_node(cluster: ClusterProcess) -> None:
+    query(cluster.nodes[0], "CREATE TABLE woken (id int PRIMARY KEY)")
+    # Transaction blocks sleep through it, whose node leads or not.
+    blocks = [psycopg.connect(node.dsn()) for node in cluster.nodes]
+    for number, block in enumerate(blocks):
+        block.execute("INSERT INTO woken VALUES (%s)", [100 + number])
+    for number, node in enumerate(cluster.nodes):
+        wait_sparingly(lambda: is_fast_asleep(cluster), 30, "idle groups without leases")
+        assert is_ready(node)
         started = time.monotonic()
-        assert survivor.stop() == 0
-        assert time.monotonic() - started < 10
-        for node in cluster.nodes:
-            node._process = None
-        cluster.start()
-        wait_for(lambda: all(map(is_ready, cluster.nodes)), READY_AGAIN_SECONDS, "readiness")
+        query(node, "INSERT INTO woken VALUES (%s)", number)
+        assert time.monotonic() - started < 3
+        blocks[number].execute("SELECT * FROM woken")
+        blocks[number].commit()
+    assert query(cluster.nodes[0], "SELECT count(*) FROM woken") == [(6,)]
+
+
+def test_a_drained_leader_hands_over_and_clients_of_the_others_go_on(
+    cluster: ClusterProcess,
+) -> None:
+    """That nobody waits for an election is asserted in virtual time, in ``test_promises.py``."""
+    query(cluster.nodes[0], "CREATE TABLE t (id int PRIMARY KEY)")
+    leader = home_leader(cluster)
+    others = [node for node in cluster.nodes if node is not leader]
+    written: list[int] = []
+    errors: list[str] = []
+    stop = threading.Event()
+
+    def write() -> None:
+        with psycopg.connect(others[0].dsn(), autocommit=True) as connection:
+            number = 0
+            while not stop.is_set():
+                try:
+                    connection.execute("INSERT INTO t VALUES (%s)", (number,))
+                except psycopg.Error as error:
+                    errors.append(f"{error.sqlstate} {error}")
+                written.append(number)
+                number += 1
+
+    writer = threading.Thread(target=write)
+    writer.start()
+    wait_for(lambda: len(written) > 20, 20, "writes")
+    drained = run_to_end(["node", "drain", "--url", leader.http_url])
+    assert drained.returncode == 0, drained.stderr
+    assert leader.wait() == 0
+    count = len(written)
+    wait_for(lambda: len(written) > count + 20, 20, "writes after the drain")
+    stop.set()
+    writer.join(20)
+    assert not errors, errors[:3]
+    assert all(is_ready(node) for node in others)
+    leader.start()
+    wait_for(lambda: is_ready(leader), READY_AGAIN_SECONDS, "the drained node ready again")
+    assert query(leader, "SELECT count(*) FROM t") == [(len(written),)]
+
+
+def test_a_minority_is_alive_but_not_ready(cluster: ClusterProcess) -> None:
+    survivor, *dead = cluster.nodes
+    for node in dead:
+        node.kill()
+    wait_for(lambda: not is_ready(survivor), READY_AGAIN_SECONDS, "the minority not ready")
+    status, body = ask(survivor, "/health/ready")
+    assert (status, body["status"], body["quorum"]) == (503, "not_ready", False)
+    assert body["reasons"]
+    assert ask(survivor, "/health/live")[0] == 200
+    assert ask(survivor, "/healthz")[0] == 200
+    command = run_to_end(["node", "ready", "--url", survivor.http_url])
+    assert command.returncode == 1
+    assert "is not ready: " in command.stderr
+    # It can still be stopped in order: there is nobody to hand anything to.
+    started = time.monotonic()
+    assert survivor.stop() == 0
+    assert time.monotonic() - started < 10
+    for node in cluster.nodes:
+        node._process = None
+    cluster.start()
+    wait_for(lambda: all(map(is_ready, cluster.nodes)), READY_AGAIN_SECONDS, "readiness")
 
 
 def test_tokens_are_made_by_any_node_and_different_each_time(tmp_path: Path) -> None:
@@ -324,28 +364,3 @@ def test_tokens_are_made_by_any_node_and_different_each_time(tmp_path: Path) -> 
     finally:
         print(cluster.logs())
         cluster.close()
-
-
-def is_fast_asleep(cluster: ClusterProcess) -> bool:
-    """Tell whether all groups are quiet, for so long that no leader has a lease any more."""
-    groups = [ask(node, f"/debug/raft/{group}")[1] for node in cluster.nodes for group in (0, 1)]
-    leases = [group["lease_seconds_left"] for group in groups if group["role"] == "leader"]
-    return all(group["is_quiescent"] for group in groups) and not any(leases)
-
-
-def test_quiescent_cluster_wakes_for_a_statement_at_any_node(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--debug") as cluster:
-        query(cluster.nodes[0], "CREATE TABLE t (id int PRIMARY KEY)")
-        # Transaction blocks sleep through it, whose node leads or not.
-        blocks = [psycopg.connect(node.dsn()) for node in cluster.nodes]
-        for number, block in enumerate(blocks):
-            block.execute("INSERT INTO t VALUES (%s)", [100 + number])
-        for number, node in enumerate(cluster.nodes):
-            wait_for(lambda: is_fast_asleep(cluster), 30, "idle groups without leases")
-            assert is_ready(node)
-            started = time.monotonic()
-            query(node, "INSERT INTO t VALUES (%s)", number)
-            assert time.monotonic() - started < 3
-            blocks[number].execute("SELECT * FROM t")
-            blocks[number].commit()
-        assert query(cluster.nodes[0], "SELECT count(*) FROM t") == [(6,)]

@@ -171,6 +171,20 @@ def wait_for(condition: Callable[[], Any], seconds: float, what: str) -> Any:
         time.sleep(0.02)
 
 
+def wait_sparingly(condition: Callable[[], Any], seconds: float, what: str) -> Any:
+    """Poll as ``wait_for`` does, with pauses that grow to half a second.
+
+    It is for a condition that is costly to ask for, takes seconds to come true, and then stays so.
+    """
+    began = time.monotonic()
+    while not (found := condition()):
+        waited = time.monotonic() - began
+        if waited > seconds:
+            raise AssertionError(f"no {what} within {seconds:.0f} s")
+        time.sleep(min(0.02 + waited / 4, 0.5))
+    return found
+
+
 def http(
     node: NodeProcess, path: str, body: dict[str, Any] | None = None
 ) -> tuple[int, dict[str, Any]]:
