@@ -17,12 +17,14 @@ from nodedb.cli.main import main
 from tests.lib.node_process import NODEDB
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
     from pathlib import Path
 
     from tests.lib.node_process import NodeProcess
 
 Finding = dict[str, Any]
 WAIT_SECONDS = 90.0
+PAUSE_SECONDS_MAX = 2.0
 OF_THE_MACHINE = {"node-starved", "disk-slow", "disk-low", "disk-overloaded", "cold-reads"}
 """True on a busy test machine, whatever a test does."""
 causes = pytest.mark.causes
@@ -62,6 +64,15 @@ def make_trust(base: Path, *names: str, days: int = 1825) -> None:
         cert("create-node", *where, "--days", days, "127.0.0.1")
 
 
+def _checks_of(report: dict[str, Any]) -> set[str]:
+    return {each["check"] for each in report["findings"]} - OF_THE_MACHINE
+
+
+def _text_of(report: dict[str, Any]) -> str:
+    said = [f"{each['check']}: {each['summary']}" for each in report["findings"]]
+    return "\n".join([*said, *report["not_looked_at"]])
+
+
 class Doctor:
     """Asks with the words of ``at``, until told others."""
 
@@ -82,20 +93,31 @@ class Doctor:
 
     def checks(self) -> set[str]:
         """Return the checks that speak now."""
-        return {each["check"] for each in self.report()["findings"]} - OF_THE_MACHINE
+        return _checks_of(self.report())
+
+    def _reports(self, seconds: float) -> Iterator[dict[str, Any]]:
+        """Ask until the time is up, and less often as it passes: each report costs CPU."""
+        began = time.monotonic()
+        yield self.report()
+        while (passed := time.monotonic() - began) < seconds:
+            time.sleep(min(0.2 + passed / 5, PAUSE_SECONDS_MAX))
+            yield self.report()
 
     def _until(self, check: str, saying: str, *, is_found: bool, seconds: float) -> list[Finding]:
-        deadline = time.monotonic() + seconds
-        while True:
-            report = self.report()
+        for report in self._reports(seconds):
             found = [
                 f for f in report["findings"] if f["check"] == check and saying in f["summary"]
             ]
             if bool(found) == is_found:
                 return found
-            said = [f"{each['check']}: {each['summary']}" for each in report["findings"]]
-            assert time.monotonic() < deadline, "\n".join([check, *said, *report["not_looked_at"]])
-            time.sleep(0.2)
+        raise AssertionError(f"{check}\n{_text_of(report)}")
+
+    def settles_at(self, checks: set[str]) -> None:
+        """Wait until just these checks speak."""
+        for report in self._reports(WAIT_SECONDS):
+            if _checks_of(report) == checks:
+                return
+        raise AssertionError(f"not only {checks}\n{_text_of(report)}")
 
     def names(self, check: str, saying: str = "", seconds: float = WAIT_SECONDS) -> Finding:
         """Wait for a finding whose summary has these words."""
@@ -116,6 +138,7 @@ class Doctor:
 def shell(command: str, **variables: object) -> str:
     """Run a command as it was printed."""
     environment = os.environ | {"PATH": f"{NODEDB.parent}:{os.environ['PATH']}"}
+    environment["SSL_CERT_FILE"] = os.devnull  # As in conftest.py.
     environment |= {name: str(value) for name, value in variables.items()}
     done = subprocess.run(
         ["sh", "-c", command],

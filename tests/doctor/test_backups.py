@@ -15,7 +15,7 @@ from tests.lib.node_process import running
 if TYPE_CHECKING:
     from pathlib import Path
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
+pytestmark = pytest.mark.timeout(400)
 
 
 @causes("no-backup", "backup-fails", "backup-stale")

@@ -96,7 +96,6 @@ def test_a_session_that_holds_others_up(node: NodeProcess, doctor: Doctor) -> No
 
 
 @causes("connections-near-limit", "no-connection-left")
-@pytest.mark.slow
 def test_too_many_clients(node: NodeProcess, doctor: Doctor) -> None:
     for _ in range(16):
         node.connect()
@@ -113,7 +112,6 @@ def test_too_many_clients(node: NodeProcess, doctor: Doctor) -> None:
 
 
 @causes("index-invalid")
-@pytest.mark.slow
 def test_an_index_whose_build_has_failed(node: NodeProcess, doctor: Doctor) -> None:
     with in_odd(node) as connection:
         connection.execute("CREATE TABLE twice AS SELECT 1 AS a FROM generate_series(1, 2)")
@@ -129,7 +127,6 @@ def test_an_index_whose_build_has_failed(node: NodeProcess, doctor: Doctor) -> N
 
 
 @causes("index-outdated", "rows-need-mending")
-@pytest.mark.slow
 def test_indexes_of_a_release_that_took_unicode_from_its_interpreter(
     tmp_path: Path, doctor: Doctor
 ) -> None:
@@ -153,7 +150,6 @@ def test_indexes_of_a_release_that_took_unicode_from_its_interpreter(
 
 
 @causes("sequence-runs-out")
-@pytest.mark.slow
 def test_sequences_near_their_end(node: NodeProcess, doctor: Doctor) -> None:
     with in_odd(node) as connection:
         connection.execute("CREATE SEQUENCE round MAXVALUE 10 START 10 CYCLE")
@@ -176,7 +172,6 @@ def test_a_slot_that_nobody_reads(node: NodeProcess, doctor: Doctor) -> None:
 
 
 @causes("read-only")
-@pytest.mark.slow
 def test_read_only(node: NodeProcess, doctor: Doctor) -> None:
     query(node, "ALTER CLUSTER SET read_only = on")
     doctor.remedies(doctor.names("read-only", "the cluster"))
@@ -185,7 +180,6 @@ def test_read_only(node: NodeProcess, doctor: Doctor) -> None:
 
 
 @causes("schedule-fails")
-@pytest.mark.slow
 def test_a_schedule_that_fails(node: NodeProcess, doctor: Doctor) -> None:
     query(node, "CREATE SCHEDULE doomed CRON '* * * * *' AS SELECT 1 / 0")
     assert "division by zero" in shell(doctor.names("schedule-fails", "doomed")["command"])
@@ -204,7 +198,6 @@ def test_a_schedule_whose_owner_may_not_log_in(node: NodeProcess, doctor: Doctor
 
 
 @causes("slot-lost")
-@pytest.mark.slow
 def test_a_slot_that_is_lost(store: Path, doctor: Doctor) -> None:
     with running(store, "--set", "max_slot_wal_keep_size=1MB") as node:
         query(node, "SELECT pg_create_logical_replication_slot('slow', 'test_decoding')")
@@ -216,8 +209,7 @@ def test_a_slot_that_is_lost(store: Path, doctor: Doctor) -> None:
 
 
 @causes("flags-for-tests", "autovacuum-off", "no-tls", "insecure", "initial-password")
-@pytest.mark.slow
-@pytest.mark.parametrize("processes", [1, 2])
+@pytest.mark.parametrize("processes", [1, pytest.param(2, marks=pytest.mark.slow)])
 def test_dangerous_settings(store: Path, doctor: Doctor, processes: int) -> None:
     """Each printed start command differs from the node's own only by the remedy."""
     with running(store, insecure=False) as node:
@@ -237,7 +229,6 @@ def test_dangerous_settings(store: Path, doctor: Doctor, processes: int) -> None
 
 
 @causes("disk-low", "disk-full")
-@pytest.mark.slow
 def test_a_store_that_fills_its_map(store: Path, doctor: Doctor) -> None:
     with running(store, "--map-bytes", str(32 << 20)) as node:
         connection = node.connect()
@@ -266,7 +257,6 @@ def test_a_store_that_fills_its_map(store: Path, doctor: Doctor) -> None:
 
 
 @causes("disk-slow")
-@pytest.mark.slow
 def test_a_slow_disk(store: Path, doctor: Doctor) -> None:
     if shutil.which("strace") is None:
         pytest.skip("strace is not installed")
@@ -291,7 +281,6 @@ def test_a_slow_disk(store: Path, doctor: Doctor) -> None:
 
 
 @causes("node-starved")
-@pytest.mark.slow
 def test_a_node_without_processor_time(store: Path, doctor: Doctor) -> None:
     core = {min(os.sched_getaffinity(0))}
     with running(store) as node:
@@ -342,7 +331,6 @@ def test_a_node_that_is_saturated_with_reads(store: Path, doctor: Doctor) -> Non
 
 
 @causes("memory-short")
-@pytest.mark.slow
 def test_a_node_near_its_memory(store: Path, doctor: Doctor) -> None:
     with running(store, "--memory-bytes", str(256 << 20)) as node:
         # A statement is refused long before the node is full, so the limit is near.
@@ -363,7 +351,6 @@ def test_a_node_near_its_memory(store: Path, doctor: Doctor) -> None:
 
 
 @causes("descriptors-short")
-@pytest.mark.slow
 def test_too_few_descriptors(store: Path, doctor: Doctor) -> None:
     if shutil.which("prlimit") is None:
         pytest.skip("prlimit is not installed")
@@ -374,7 +361,6 @@ def test_too_few_descriptors(store: Path, doctor: Doctor) -> None:
 
 
 @causes("certificate-expires", "certificate-refused")
-@pytest.mark.slow
 def test_certificates_of_a_running_node(store: Path, tmp_path: Path, doctor: Doctor) -> None:
     make_trust(tmp_path, "certs", days=1)
     with running(store, "--certs-dir", str(tmp_path / "certs")) as node:
@@ -406,7 +392,6 @@ def test_an_index_that_lacks_an_entry(store: Path, doctor: Doctor) -> None:
 
 
 @causes("alert")
-@pytest.mark.slow
 def test_an_alert_without_a_check_of_its_own(store: Path, doctor: Doctor) -> None:
     with running(store, "--fault-injection") as node:
         http(node, "/debug/fault", {"clock_offset_ms": 3_600_000})
@@ -416,7 +401,6 @@ def test_an_alert_without_a_check_of_its_own(store: Path, doctor: Doctor) -> Non
 
 
 @causes("join-token-without-secret", "too-few-nodes")
-@pytest.mark.slow
 def test_a_cluster_that_has_lost_its_secret(store: Path, tmp_path: Path, doctor: Doctor) -> None:
     cert("create-secret", tmp_path / "secret")
     rpc = f"127.0.0.1:{free_ports(1)[0]}"

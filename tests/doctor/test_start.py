@@ -94,7 +94,6 @@ def is_well(node: NodeProcess, doctor: Doctor, *, tries: bool) -> None:
 
 
 @causes("not-running")
-@pytest.mark.slow
 def test_a_stopped_node_is_not_changed_and_starts_as_printed(
     node: NodeProcess, doctor: Doctor
 ) -> None:
@@ -167,7 +166,6 @@ def test_files_that_root_has_left(
     is_well(node, doctor, tries=tries)
 
 
-@pytest.mark.slow
 def test_a_store_that_its_account_cannot_make(store: Path) -> None:
     node = NodeProcess(store, program=[*as_account(), str(NODEDB)])
     refuses(node, "Permission denied", tries=True)
@@ -180,7 +178,6 @@ def test_a_store_that_its_account_cannot_make(store: Path) -> None:
 
 
 @causes("store-locked")
-@pytest.mark.slow
 def test_a_frozen_node_holds_the_store(node: NodeProcess, doctor: Doctor) -> None:
     node.start().signal(signal.SIGSTOP)
     refuses(member_in(node.store.parent, node.flags[1]), "is locked", tries=True)
@@ -314,7 +311,6 @@ def test_the_authority_s_key_on_a_member(base: Path, doctor: Doctor) -> None:
 
 
 @causes("seeds-unreachable", "seed-refuses", "node-not-ready", "peer-refused")
-@pytest.mark.slow
 def test_a_node_that_cannot_join(
     node: NodeProcess, base: Path, doctor: Doctor, tmp_path: Path
 ) -> None:
@@ -342,7 +338,6 @@ def test_a_node_that_cannot_join(
 
 
 @causes("store-lost")
-@pytest.mark.slow
 def test_a_member_that_has_lost_its_store(tmp_path: Path, doctor: Doctor) -> None:
     first, second = (f"127.0.0.1:{port}" for port in free_ports(2))
     with (
@@ -359,7 +354,6 @@ def test_a_member_that_has_lost_its_store(tmp_path: Path, doctor: Doctor) -> Non
 
 
 @causes("store-decommissioned")
-@pytest.mark.slow
 def test_a_node_that_was_decommissioned(tmp_path: Path, doctor: Doctor) -> None:
     first, second = (f"127.0.0.1:{port}" for port in free_ports(2))
     with (
