@@ -25,7 +25,7 @@ def importer(import_node, tmp_path, capsys) -> Iterator[Importer]:
     import_node.close_connections()
 
 
-@pytest.fixture(scope="session", params=["mariadb", "mysql"])
+@pytest.fixture(scope="session", params=["mariadb", pytest.param("mysql", marks=pytest.mark.slow)])
 def source_server(request, tmp_path_factory) -> Iterator[MysqlServer]:
     with mysql_server(request.param, tmp_path_factory.mktemp(request.param)) as server:
         yield server

@@ -49,7 +49,6 @@ def test_what_no_dialect_knows(importer: Importer, kind: str) -> None:
     assert importer.rows("SELECT * FROM t ORDER BY a") == ROWS
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["mysql", "postgresql", "cockroachdb"])
 @pytest.mark.parametrize("column", ["b int SPARKLING", "b sparkle"])
 def test_a_column_that_no_dialect_knows(importer: Importer, kind: str, column: str) -> None:
@@ -72,7 +71,6 @@ def test_a_cut_dump(importer: Importer, kind: str) -> None:
         assert "dump.sql:" in errors
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("form", FORMS)
 def test_compressed_dumps_whole_and_cut(importer: Importer, form: str) -> None:
     packed = FORMS[form](DUMPS["mysql"].encode())
@@ -90,7 +88,6 @@ def test_dumps_that_windows_has_saved(importer: Importer, kind: str, encoding: s
     assert importer.rows("SELECT * FROM t ORDER BY a") == ROWS
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", DUMPS)
 def test_another_encoding_is_not_guessed(importer: Importer, kind: str) -> None:
     dump = importer.file(DUMPS[kind].encode("cp1252"))
@@ -101,7 +98,6 @@ def test_another_encoding_is_not_guessed(importer: Importer, kind: str) -> None:
     assert importer.rows("SELECT * FROM t ORDER BY a") == ROWS
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("kind", DUMPS)
 def test_a_buffer_may_end_anywhere(importer: Importer, kind: str, monkeypatch) -> None:
     monkeypatch.setattr(stream, "CHUNK_BYTES", 1)
@@ -215,7 +211,6 @@ def test_an_import_that_is_ended(importer: Importer, ending: signal.Signals) -> 
     assert importer.traces() == [importer.database]
 
 
-@pytest.mark.slow
 def test_a_node_that_is_lost(importer: Importer) -> None:
     with running(importer.folder / "store") as node:
         importer.node = node

@@ -161,7 +161,6 @@ def test_adding_to_a_database_is_all_or_nothing(importer: Importer) -> None:
     assert importer.rows("SELECT 1 FROM pg_namespace WHERE nspname ~ 'import'") == []
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_an_ordinary_role_adds_a_table_in_a_cluster(importer: Importer) -> None:
     path = written(importer, "n\n" + "".join(f"{n}\n" for n in range(10_000)))

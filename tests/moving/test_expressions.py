@@ -161,7 +161,6 @@ def test_those_of_sqlite(importer: Importer) -> None:
         assert differences(importer, *source, expressions) == {}
 
 
-@pytest.mark.slow
 def test_those_of_mysql(importer: Importer, source_server: MysqlServer) -> None:
     expressions, script = views(BOTH, MYSQL)
     with in_mysql(source_server, "viewed", script) as source:
@@ -211,7 +210,6 @@ def test_newer_sqlites_round_the_binary_value_of_a_float(importer: Importer, mon
         assert list(map(float, values(ours, view))) == pytest.approx(expected, rel=1e-12)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("source_server", ["mariadb"], indirect=True)
 def test_edge_values_of_mariadb(importer: Importer, source_server: MysqlServer) -> None:
     cases = edge_cases("mysql")

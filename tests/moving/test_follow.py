@@ -175,7 +175,6 @@ def test_a_move_that_does_not_begin_leaves_nothing(move, importer):
     assert move.left() == importer.traces() == []
 
 
-@pytest.mark.slow
 def test_a_command_that_is_killed_amid_the_copy_leaves_no_slot(move, importer):
     move.source.execute(
         "ALTER TABLE tree ADD CONSTRAINT stalling "
@@ -192,7 +191,6 @@ def test_a_command_that_is_killed_amid_the_copy_leaves_no_slot(move, importer):
     move.assert_moved()
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_renamed", [False, True])
 def test_a_connection_is_lost_at_the_rename(move, monkeypatch, is_renamed):
     publish = StagingDatabase.publish
@@ -357,7 +355,6 @@ def test_the_lag_is_shown_and_a_changed_schema_is_told_once(move, importer, monk
     ]
 
 
-@pytest.mark.slow
 def test_a_slow_statement_is_awaited_but_not_a_server_that_hangs(tmp_path):
     with running(tmp_path / "store") as node:
         server = parse_source(f"postgresql://nodedb@{node.host}:{node.port}/nodedb")
@@ -369,7 +366,7 @@ def test_a_slow_statement_is_awaited_but_not_a_server_that_hangs(tmp_path):
             node.kill()
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("owner", "step"), [(StagingDatabase, "settle"), (unfollowed, "copy_sequences")]
 )

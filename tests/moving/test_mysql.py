@@ -1,7 +1,7 @@
 """Imports from MySQL and MariaDB: the shop of 30 tables, and what else their dumps have.
 
 ``shop.mariadb-dump.sql`` is what mariadb-dump wrote of the shop, and ``shop.facts.jsonl`` what the
-server answered about it. ``RECORD_SHOP=1 pytest tests/moving/test_mysql.py -m slow`` writes both.
+server answered about it. ``RECORD_SHOP=1 pytest tests/moving/test_mysql.py`` writes both.
 """
 
 import datetime
@@ -76,14 +76,16 @@ def test_the_recorded_shop_arrives_whole_and_behaves_as_it_did(importer: Importe
     assert importer.rows("SELECT count(*) > 0 FROM pg_stats WHERE tablename = 'stock'") == [(True,)]
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     "flags",
     [
-        "",
-        "--hex-blob --complete-insert --skip-extended-insert --databases",
-        "--compact --single-transaction --replace",
+        pytest.param("", marks=pytest.mark.slow),
+        pytest.param(
+            "--hex-blob --complete-insert --skip-extended-insert --databases",
+            marks=pytest.mark.slow,
+        ),
+        pytest.param("--compact --single-transaction --replace", marks=pytest.mark.slow),
         "live",
     ],
 )
@@ -97,7 +99,6 @@ def test_the_shop_arrives_whole(
     facts.assert_alike(facts.of_nodedb(importer.connect()), shop)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_live", [False, True])
 def test_stored_programs_are_listed(
     importer: Importer, source_server: MysqlServer, is_live: bool
@@ -132,7 +133,6 @@ def test_stored_programs_are_listed(
     assert importer.rows("SELECT a, name, length(place) FROM t") == [(1, "Größe €", 25)]
 
 
-@pytest.mark.slow
 def test_what_only_mariadb_has(importer: Importer, source_server: MysqlServer) -> None:
     if "mariadb" not in source_server.dump_program:
         pytest.skip("MySQL has no sequences")
@@ -153,7 +153,6 @@ def test_what_only_mariadb_has(importer: Importer, source_server: MysqlServer) -
         importer.drop()
 
 
-@pytest.mark.slow
 def test_a_live_source_is_read_in_one_snapshot_and_may_be_lost(
     importer: Importer, source_server: MysqlServer
 ) -> None:

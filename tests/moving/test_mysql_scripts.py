@@ -95,7 +95,6 @@ def test_a_script_written_by_hand(importer, statements):
     assert not [sql for sql in statements if sql.startswith("SELECT CAST")]
 
 
-@pytest.mark.slow
 def test_the_source_reads_that_script_alike(source_server):
     with source_server.connect() as connection:
         cursor = connection.cursor()

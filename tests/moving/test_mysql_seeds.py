@@ -61,7 +61,6 @@ def test_a_script_leaves_these_rows(importer, name) -> None:
     assert importer.rows("SELECT relname FROM pg_class WHERE relname ~ 'nodedb import'") == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_it_leaves_them_in_the_source_too(source_server, name) -> None:
     script, query, rows = SCRIPTS[name]

@@ -71,19 +71,19 @@ def drawn_and_undone(farm: servers.Server) -> dict:
     return found
 
 
-@pytest.mark.slow
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     "flags",
     [
-        "",
         "--create --clean --encoding=LATIN1",
-        "--clean --inserts",
-        "--column-inserts --rows-per-insert=50 --on-conflict-do-nothing",
+        "",
         "--load-via-partition-root --compress=5",
         "-Fc",
         "-Fd",
         "-Ft",
         "live",
+        "--clean --inserts",
+        "--column-inserts --rows-per-insert=50 --on-conflict-do-nothing",
     ],
 )
 def test_the_farm_arrives_whole(importer: Importer, farm: servers.Server, flags: str) -> None:
@@ -100,7 +100,6 @@ def test_the_farm_arrives_whole(importer: Importer, farm: servers.Server, flags:
         assert importer.rows("SHOW work_mem") == [("9MB",)]
 
 
-@pytest.mark.slow
 def test_what_the_programs_say_is_passed_on(importer: Importer, farm: servers.Server) -> None:
     errors = importer.fails(f"postgresql://bench:secret@127.0.0.1:{farm.port}/missing")
     assert 'database "missing" does not exist' in errors

@@ -4,8 +4,6 @@ import contextlib
 import itertools
 import sqlite3
 
-import pytest
-
 FORMS = {
     "day": "2024-01-0{}",
     "minute": "2024-01-0{} 00:00",
@@ -75,7 +73,6 @@ def test_a_report_in_a_database_file_leaves_out_the_last_day_of_its_period(impor
         assert importer.rows(query) == theirs.execute(query).fetchall() == [(1, 6), (2, 5)]
 
 
-@pytest.mark.slow
 def test_every_pair_of_spellings(importer) -> None:
     others = [*FORMS, *(repr(form.format(2)) for form in FORMS.values())]
     triples = itertools.product([*FORMS, "d"], ("<", "<=", "=", ">=", ">"), others)

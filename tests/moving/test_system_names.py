@@ -31,7 +31,6 @@ def test_in_a_script(importer: Importer, dialect: str) -> None:
     check(importer, importer.file(SCRIPT), "--from", dialect)
 
 
-@pytest.mark.slow
 def test_in_a_server(importer: Importer, source_server: MysqlServer) -> None:
     with source_server.connect() as source, source.cursor() as cursor:
         cursor.execute(f"CREATE DATABASE boxes; USE boxes; {SCRIPT}")

@@ -16,8 +16,8 @@ from tests.moving.importing import Importer
 from tests.moving.test_mysql import RECORDED_DUMP, RECORDED_FACTS
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("groups", "flags"), [("3", ()), ("", ("--processes", "2"))])
 def test_several_groups_and_processes(importer: Importer, groups: str, flags: tuple) -> None:
     *contents, others = map(json.loads, RECORDED_FACTS.read_text().splitlines())
@@ -29,20 +29,22 @@ def test_several_groups_and_processes(importer: Importer, groups: str, flags: tu
         )
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
-def test_through_all_nodes_of_a_cluster(importer: Importer) -> None:
+@pytest.mark.parametrize("row_count", [10_000, pytest.param(30_000, marks=pytest.mark.slow)])
+def test_through_all_nodes_of_a_cluster(importer: Importer, row_count: int) -> None:
     with running_cluster(importer.folder) as cluster:
         importer.node = cluster.running()[-1]
         hosts = ",".join(f"{node.host}:{node.port}" for node in cluster.running())
-        importer.text("".join(sales.mysql(30_000)), "--url", f"postgresql://nodedb@{hosts}/nodedb")
+        importer.text(
+            "".join(sales.mysql(row_count)), "--url", f"postgresql://nodedb@{hosts}/nodedb"
+        )
         for node in cluster.running():
             importer.node = node
-            assert importer.rows("SELECT count(*), max(id) FROM sale") == [(30_000, 30_000)]
+            assert importer.rows("SELECT count(*), max(id) FROM sale") == [(row_count, row_count)]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("write", [sales.postgresql, sales.mysql])
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("write", [sales.mysql, sales.postgresql])
 def test_no_table_has_to_fit_into_a_transaction(importer: Importer, write) -> None:
     role = f"{importer.database}_mover"
     with importer.node.connect() as connection:
@@ -56,7 +58,6 @@ def test_no_table_has_to_fit_into_a_transaction(importer: Importer, write) -> No
     assert importer.rows("SELECT count(*) FROM pg_indexes WHERE tablename = 'sale'") == [(2,)]
 
 
-@pytest.mark.slow
 def test_a_terminal_has_a_bar(importer: Importer) -> None:
     ours, theirs = pty.openpty()
     termios.tcsetwinsize(theirs, (24, 100))

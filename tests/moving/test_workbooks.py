@@ -59,7 +59,7 @@ def test_nothing_is_lost_without_a_word(importer: Importer, workbook) -> None:
     assert importer.columns("orders")["region"] == ["text", "North", None]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("ending", ["xlsx", "ods", "xls"])
 def test_as_libreoffice_saves_it(importer: Importer, workbook, ending: str) -> None:
     program = shutil.which("soffice") or pytest.skip("LibreOffice is not installed")
