@@ -50,7 +50,8 @@ def test_transcript_is_postgresqls(script: Script, protocol: Protocol, server: S
     check_script(Runner(first, protocol, others), script)
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
+@pytest.mark.sample(12)
 @pytest.mark.parametrize(("script", "protocol"), list(_runs()))
 def test_transcript_is_the_same_with_three_groups(
     script: Script, protocol: Protocol, three_groups: NodeProcess

@@ -84,10 +84,11 @@ def test_nodedbs_own_statements_are_for_superusers(world: World, statement: str)
         assert answer.startswith("42501") != is_allowed, f"as {user}: {answer}"
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(3600)
 @pytest.mark.skipif(not BINARIES.exists(), reason=f"PostgreSQL 15 is not installed in {BINARIES}")
 def test_all_statements_as_all_roles() -> None:
+    """``test_a_part_of_it_as_postgresql_has_answered`` is the short form."""
     expected = run_postgresql()
     with nodedb() as server, World(server) as world:
         actual = run(world, everything())

@@ -68,8 +68,9 @@ def test_two_leaders_never_serve() -> None:
             raise
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_two_leaders_never_serve_in_many_walks() -> None:
+    """``test_two_leaders_never_serve`` is the short form."""
     for seed in range(10_000, 12_000):
         walk = WindowWalk(seed)
         try:

@@ -150,8 +150,9 @@ def test_random_walks(first: int) -> None:
             raise
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_many_random_walks() -> None:
+    """``test_random_walks`` is the short form."""
     for seed in range(10_000, 12_000):
         walk = Walk(seed, voters=3 + 2 * (seed % 2), learners=seed % 2 == 0)
         try:

@@ -25,8 +25,9 @@ def test_stores_that_go_back_lose_nothing() -> None:
     walk_through(range(20))
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_many_stores_that_go_back() -> None:
+    """``test_stores_that_go_back_lose_nothing`` is the short form."""
     walk_through(range(1000, 1400))
 
 

@@ -207,7 +207,7 @@ def test_pruning_may_be_cut_short_anywhere(
     assert names(repository) == needed(repository)
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
 def test_backups_pruners_and_readers_at_once(repository: Repository) -> None:
     days(repository, 1)
 

@@ -42,7 +42,7 @@ def location(server: S3Server, proxy: FaultyProxy) -> str:
     return f"s3://{server.new_bucket()}/a b/c?endpoint=http://127.0.0.1:{proxy.port}&attempts=3"
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
 def test_objects_are_listed_page_by_page_and_below_the_prefix_only(location: str) -> None:
     store = open_store(location)
     open_store(location.replace("/c?", "/cc?")).put("log/0", b"a neighbour's")

@@ -110,7 +110,7 @@ def test_a_small_change_stores_little(repository: Repository, changed: list[byte
     assert rows_in(repository, first) == {1: ROWS}
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
 def test_a_long_series_never_needs_a_chain(repository: Repository) -> None:
     seed = random.randrange(1 << 32)
     print("seed", seed)

@@ -89,7 +89,8 @@ def test_what_is_kept_counts_as_read_by_a_serializable_transaction() -> None:
     assert one.fails("COMMIT").startswith("40001")
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("pointers_max", [500, posting_cache.POINTERS_MAX])
 def test_amid_writes_and_rollbacks(monkeypatch: pytest.MonkeyPatch, pointers_max: int) -> None:
     print("seed", SEED)

@@ -640,9 +640,12 @@ def test_a_reader_of_the_stopped_store_sees_what_the_next_start_sees(tmp_path, s
     target.close()
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_two_hundred_thousand_rows(tmp_path, directory):
-    """From engine to engine; prints what it cost. The loop is never stopped for long."""
+    """From engine to engine; prints what it cost. The loop is never stopped for long.
+
+    ``test_the_group_is_what_it_was_there`` is the short form.
+    """
     source, target = open_lmdb(tmp_path / "source"), open_lmdb(tmp_path / "target")
     rows = source.space("group1.rows")
     for start in range(0, 200_000, 5000):

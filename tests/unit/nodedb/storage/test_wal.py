@@ -557,12 +557,13 @@ class TestLargeBatches:
         log.recycle()
         assert all(len(file.volatile) == SEGMENT for file in disk.files.values())
 
-    @pytest.mark.slow
-    def test_200_megabytes_on_a_real_disk(self, tmp_path):
+    @pytest.mark.thorough
+    @pytest.mark.parametrize("megabytes", [5, pytest.param(200, marks=pytest.mark.slow)])
+    def test_on_a_real_disk(self, tmp_path, megabytes):
         directory = RealLogDirectory(str(tmp_path / "log"))
         wal = Wal(directory, segment_bytes=1 << 20)
         block = os.urandom(1 << 20)
-        wal.append_entries(3, [(1, 1, b"before"), (2, 1, block * 200)])
+        wal.append_entries(3, [(1, 1, b"before"), (2, 1, block * megabytes)])
         wal.flush()
         wal.append_entries(3, [(3, 1, b"after")])
         wal.flush()
@@ -570,7 +571,7 @@ class TestLargeBatches:
         wal = Wal(directory, segment_bytes=1 << 20)
         entries = wal.entries(3, 1, 4)
         assert [entry[2] for entry in (entries[0], entries[2])] == [b"before", b"after"]
-        assert entries[1][2] == block * 200
+        assert entries[1][2] == block * megabytes
         wal.compact(3, 2)
         wal.recycle()
         assert wal.disk_bytes() <= 3 << 20

@@ -54,7 +54,6 @@ KEYS: Final = 3
 SESSIONS: Final = 4
 TRANSACTIONS: Final = 3
 SCHEDULES_PER_NODE: Final = 25
-SCHEDULES: Final = 2_000
 CAUGHT_WITHIN: Final = 3
 """So many seeds, of one node's schedules each, find a check that is off."""
 
@@ -210,11 +209,12 @@ def anomalies(seed: int, level: Level, checks: Checks) -> tuple[list[Anomaly], l
     return [], histories
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
+@pytest.mark.parametrize("schedule_count", [200, pytest.param(2_000, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("level", LEVELS)
-def test_no_schedule_shows_what_its_level_forbids(level: Level) -> None:
+def test_no_schedule_shows_what_its_level_forbids(level: Level, schedule_count: int) -> None:
     histories: list[Transaction] = []
-    for seed in range(SCHEDULES // SCHEDULES_PER_NODE):
+    for seed in range(schedule_count // SCHEDULES_PER_NODE):
         found, history = anomalies(seed, level, ALL_CHECKS)
         assert not found, f"seed {seed}\n" + "\n".join(map(str, found))
         histories += history

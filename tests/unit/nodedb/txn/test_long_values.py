@@ -99,7 +99,7 @@ def fetched(monkeypatch: pytest.MonkeyPatch) -> list[int]:
     return counts
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
 def test_the_answers_are_those_of_values_inside_their_rows() -> None:
     inside, outside = Sessions(), Sessions()
     expected, user, refused = inside.user(), outside.user(), []

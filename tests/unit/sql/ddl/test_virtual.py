@@ -231,9 +231,11 @@ def test_listed_rows_follow_changes_of_relations_forth_and_back(filled):
     check()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("is_many", [False, True])
-@pytest.mark.parametrize("is_superuser", [True, False])
+@pytest.mark.thorough
+@pytest.mark.sample(2)
+@pytest.mark.parametrize(
+    ("is_many", "is_superuser"), [(False, True), (False, False), (True, False), (True, True)]
+)
 def test_rows_are_found_by_every_key(filled, monkeypatch, is_many, is_superuser):
     """Whether few values are asked for, which lead to relations, or many."""
     monkeypatch.setattr(by_value, "_SINGLES_MAX", -1_000_000 if is_many else 1_000_000)

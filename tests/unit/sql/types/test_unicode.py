@@ -30,7 +30,7 @@ def test_the_table_never_changes() -> None:
     assert zlib.crc32(" ".join(unicode_table.OTHER_LETTERS.split()).encode()) == 1122922630
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
 def test_each_character_is_as_the_interpreter_has_it() -> None:
     for char in map(chr, range(sys.maxunicode + 1)) if IS_NATIVE else assigned():
         assert unicode.category(char) == unicodedata.category(char), ascii(char)
@@ -41,7 +41,7 @@ def test_each_character_is_as_the_interpreter_has_it() -> None:
             assert unicode.full_lower(text) == text.lower(), ascii(text)
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
 def test_twins_know_the_classes_and_cases_that_re_does() -> None:
     text = assigned()
     for pattern in (r"\w+", r"\W+", r"\d+", r"[^\W\d_]+", r"\b."):

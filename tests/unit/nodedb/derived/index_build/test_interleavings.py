@@ -54,13 +54,14 @@ def test_the_index_equals_the_table_when_it_is_filled_in_its_order(
     check_seeds(kind, batch_rows, range(SEEDS), monkeypatch)
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("batch_rows", [1, 3])
 def test_the_index_equals_the_table_in_thousands_of_orders(
     kind: str, batch_rows: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    """``test_the_index_equals_the_table`` is the short form."""
     check_seeds(kind, batch_rows, MANY_SEEDS, monkeypatch)
 
 

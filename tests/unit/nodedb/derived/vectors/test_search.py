@@ -199,7 +199,8 @@ def test_only_what_has_changed_is_sent_again() -> None:
     assert (user.run(NEAREST)[:2], placed_keys(world)) == ([(1000,), (second,)], 0)
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(2))
 def test_every_statement_searches_its_snapshot(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     """Limits are so low that logs are lost, snapshots fall behind, and graphs wear out."""

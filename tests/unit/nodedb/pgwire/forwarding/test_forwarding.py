@@ -333,7 +333,7 @@ def test_copy_out(either: Client) -> None:
     assert either.run("COPY t TO STDOUT") == ["H", "d 1\tx", "d 2\ty", "c", "C COPY 2", "Z I"]
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
 def test_a_large_result_waits_for_its_client(world: World, client: Client) -> None:
     world.client(1).run("INSERT INTO t SELECT n, repeat('w', 1000) FROM generate_series(3, 5000) n")
     client.stop_reading()

@@ -55,7 +55,7 @@ def outcome(read: Callable[[], Any]) -> Any:
         return error.sqlstate
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
 @given(
     st.sampled_from(COLUMNS),
     st.one_of(st.lists(FIELDS, min_size=1, max_size=5), st.lists(NUMBERS, min_size=1, max_size=5)),
