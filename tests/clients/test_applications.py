@@ -150,7 +150,6 @@ def test_rails_loads_fixtures(node: NodeProcess, tmp_path: Path) -> None:
         query(node, "DELETE FROM doors")
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 @needs("mlflow")
 def test_mlflow_migrates(node: NodeProcess, tmp_path: Path) -> None:
@@ -162,7 +161,6 @@ def test_mlflow_migrates(node: NodeProcess, tmp_path: Path) -> None:
     assert query(node, "SELECT tgname FROM pg_trigger WHERE NOT tgisinternal")
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(1800)
 @needs("superset")
 def test_superset_migrates(node: NodeProcess, tmp_path: Path) -> None:

@@ -149,9 +149,8 @@ def check(node: NodeProcess, user: str, action: str) -> subprocess.CompletedProc
     )
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(CHECK is None, reason="check_postgres is not installed")
-@pytest.mark.parametrize("user", ["nodedb", "watcher"])
+@pytest.mark.parametrize("user", ["watcher", pytest.param("nodedb", marks=pytest.mark.slow)])
 def test_check_postgres(watched: NodeProcess, user: str) -> None:
     results = {action: check(watched, user, action) for action in CHECKS}
     wrong = {

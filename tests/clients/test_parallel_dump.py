@@ -1,4 +1,4 @@
-"""pg_dump --jobs of 300 tables while a writer goes on, restored here and in PostgreSQL."""
+"""pg_dump --jobs of many tables while a writer goes on, restored here and in PostgreSQL."""
 
 import random
 import re
@@ -17,12 +17,11 @@ from tests.lib.node_process import SqlServer
 from tests.lib.servers import Serve, standalone
 
 pytestmark = [
-    pytest.mark.slow,
+    pytest.mark.parametrize("table_count", [20, pytest.param(300, marks=pytest.mark.slow)]),
     pytest.mark.timeout(600),
     pytest.mark.skipif(not (BINARIES / "initdb").exists(), reason="PostgreSQL 15 is not installed"),
 ]
 
-TABLE_COUNT = 300
 ROW_COUNT = 20
 SEED = 25
 SHARED = """
@@ -78,25 +77,24 @@ KINDS = (
     GRANT SELECT ON {t} TO PUBLIC;
     INSERT INTO {t} SELECT n, 100 FROM {rows};""",
 )
-TABLES = [f"{'archive' if n % 7 == 0 else 'public'}.t{n}" for n in range(TABLE_COUNT)]
-SUMS = " UNION ALL ".join(f"SELECT sum(amount) FROM {table}" for table in TABLES)
 
 
-def schema() -> str:
+def schema(tables: list[str]) -> str:
     rows = f"generate_series(1, {ROW_COUNT}) n"
     return SHARED + "\n".join(
-        KINDS[n % len(KINDS)].format(t=table, before=TABLES[n - 1], rows=rows)
-        for n, table in enumerate(TABLES)
+        KINDS[n % len(KINDS)].format(t=table, before=tables[n - 1], rows=rows)
+        for n, table in enumerate(tables)
     )
 
 
-def sums(dsn: str) -> list[int]:
+def sums(dsn: str, tables: list[str]) -> list[int]:
+    text = " UNION ALL ".join(f"SELECT sum(amount) FROM {table}" for table in tables)
     with psycopg.connect(dsn) as connection:
-        return [row[0] for row in connection.execute(SUMS)]
+        return [row[0] for row in connection.execute(text)]
 
 
 @contextmanager
-def transfers(dsn: str) -> Iterator[list[int]]:
+def transfers(dsn: str, tables: list[str]) -> Iterator[list[int]]:
     """Move amounts between tables for the length of a block; yields those that are committed."""
     moved: list[int] = []
     is_over, rng = threading.Event(), random.Random(SEED)
@@ -105,7 +103,7 @@ def transfers(dsn: str) -> Iterator[list[int]]:
         with psycopg.connect(dsn) as connection:
             while not is_over.wait(0.005):
                 amount, row = rng.randint(1, 9), rng.randint(1, ROW_COUNT)
-                for table, change in zip(rng.sample(TABLES, 2), (amount, -amount), strict=True):
+                for table, change in zip(rng.sample(tables, 2), (amount, -amount), strict=True):
                     connection.execute(
                         f"UPDATE {table} SET amount = amount + {change} WHERE id = {row}"
                     )
@@ -133,28 +131,33 @@ def without_rows(text: str) -> str:
     return re.sub(r"(?s)FROM stdin;\n.*?\\\.\n", "", text)
 
 
-def test_a_parallel_dump_is_of_one_moment(serve: Serve, tmp_path: Path) -> None:
-    check_parallel_dump(serve(tmp_path), tmp_path)
+def test_a_parallel_dump_is_of_one_moment(serve: Serve, tmp_path: Path, table_count: int) -> None:
+    check_parallel_dump(serve(tmp_path), tmp_path, table_count)
 
 
-def test_so_is_that_of_a_node_of_two_processes(tmp_path: Path) -> None:
-    check_parallel_dump(standalone(tmp_path, "--processes", "2"), tmp_path)
+def test_so_is_that_of_a_node_of_two_processes(tmp_path: Path, table_count: int) -> None:
+    check_parallel_dump(standalone(tmp_path, "--processes", "2"), tmp_path, table_count)
 
 
-def check_parallel_dump(server: AbstractContextManager[SqlServer], tmp_path: Path) -> None:
+def check_parallel_dump(
+    server: AbstractContextManager[SqlServer], tmp_path: Path, table_count: int
+) -> None:
     print("seed", SEED)
     archive = tmp_path / "archive"
+    tables = [f"{'archive' if n % 7 == 0 else 'public'}.t{n}" for n in range(table_count)]
     with server as node:
-        source = new_database(node.dsn(), "source", schema())
-        with transfers(source) as moved:
+        source = new_database(node.dsn(), "source", schema(tables))
+        with transfers(source, tables) as moved:
             before = len(moved)
             assert run("pg_dump", source, "--jobs=4", "--format=directory", "-f", archive) == ""
-            assert len(moved) > before
+            during = len(moved)
+            assert during > before
+            wait_for(lambda: len(moved) > during + 1, READY_SECONDS, "transfer after the dump")
         here = restored(node.dsn(), archive)
-        dumped = sums(here)
-        assert sum(dumped) == TABLE_COUNT * ROW_COUNT * 100
+        dumped = sums(here, tables)
+        assert sum(dumped) == table_count * ROW_COUNT * 100
         assert len(set(dumped)) > 1
-        assert dumped != sums(source)
+        assert dumped != sums(source, tables)
         again = dump(here)
         assert without_rows(again) == without_rows(dump(source))
     with running_postgresql() as postgresql:

@@ -139,7 +139,6 @@ def test_restore_cleans_an_empty_database_and_makes_one_anew(server: str, tmp_pa
     assert dump(source) == expected
 
 
-@pytest.mark.slow
 def test_pg_dumpall_brings_roles_and_databases(serve: Serve, tmp_path: Path) -> None:
     def dump_all(dsn: str) -> str:
         return WITHOUT_CONTENT.sub("", run("pg_dumpall", dsn))
