@@ -7,8 +7,9 @@ as stale. Together they stay below 2 %, and open defects are not accepted any mo
 
 from __future__ import annotations
 
+import functools
 import re
-from contextlib import closing
+from contextlib import ExitStack, closing
 from typing import TYPE_CHECKING, Final
 
 import pytest
@@ -22,7 +23,7 @@ from tests.lib.cluster_process import ClusterProcess, is_balanced, wait_for
 from tests.lib.forced_plans import FORCES
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Callable, Iterator
     from pathlib import Path
 
     from tests.lib.servers import Serve
@@ -37,6 +38,19 @@ _ON_PLANS: Final = frozenset(
     }
 )
 """They show the plan, its scans or the settings that force one, or leave it an order or error."""
+_SAMPLE_OF_FORCE: Final = {
+    "hash": "47_subqueries",
+    "nested": "46_joins",
+    "index": "70_join_orders",
+    "no-index": "44_on_conflict",
+    "spill": "48_cte_setops_values",
+    "columns": "23_aggregates",
+    "rows": "45_select",
+    "compiled": "43_update_delete",
+    "plain": "621_evaluation_order",
+    "eager": "760_rewrites_change_nothing",
+}
+"""For each way to force plans, a file whose plans it changes. The other files are slow."""
 
 
 _SHOWING_PLANS: Final = ("explain (costs off)", "select read_by(")
@@ -50,6 +64,20 @@ def _cases(paths):
     ]
 
 
+def _forced_cases():
+    return [
+        pytest.param(
+            force,
+            path,
+            id=f"{force}-{path.stem}",
+            marks=[] if path.stem == _SAMPLE_OF_FORCE[force] else [pytest.mark.slow],
+        )
+        for force in FORCES
+        for path in corpus_files()
+        if path.stem not in _ON_PLANS
+    ]
+
+
 def _has_psql(path):
     return re.search(rb"^\\[a-z]", path.read_bytes(), re.MULTILINE) is not None
 
@@ -60,18 +88,23 @@ def server(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Iterator[S
         yield as_server(running)
 
 
-@pytest.fixture(scope="module", params=FORCES)
-def forced(request: pytest.FixtureRequest) -> Iterator[Server]:
-    with nodedb(request.param) as running:
-        yield running
+@pytest.fixture(scope="module")
+def forced() -> Iterator[Callable[[str], Server]]:
+    """Gives a node that forces plans in some way. It runs until another way is asked for."""
+    with ExitStack() as stack:
+
+        @functools.lru_cache(maxsize=1)
+        def start(force: str) -> Server:
+            stack.close()
+            return stack.enter_context(nodedb(force))
+
+        yield start
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "path", [p for p in corpus_files() if p.stem not in _ON_PLANS], ids=lambda path: path.stem
-)
-def test_answers_do_not_depend_on_the_plan(path: Path, forced: Server) -> None:
-    _check_answers(path, forced, shows_plans=False)
+@pytest.mark.thorough
+@pytest.mark.parametrize(("force", "path"), _forced_cases())
+def test_answers_do_not_depend_on_the_plan(force: str, path: Path, forced) -> None:
+    _check_answers(path, forced(force), shows_plans=False)
 
 
 @pytest.fixture(scope="module")
@@ -85,7 +118,8 @@ def member(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
         yield as_server(node)
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("path", corpus_files(), ids=lambda path: path.stem)
 def test_answers_do_not_depend_on_the_node(path: Path, member: Server) -> None:
     test_answers_as_postgresql(path, member)
