@@ -48,7 +48,7 @@ class InterruptedWork:
         query(node, "CREATE TABLE note (id int PRIMARY KEY, other int UNIQUE)")
 
     @contextlib.contextmanager
-    def under_way(self, nodes: Sequence[NodeProcess]) -> Iterator[None]:
+    def under_way(self, nodes: Sequence[NodeProcess], rest_seconds: float = 0) -> Iterator[None]:
         """Keep clients at work for the length of a block, which begins once they all commit."""
         is_over = threading.Event()
         wanted = {kind: len(self._acknowledged[kind]) + count for kind, count in _KINDS.items()}
@@ -60,7 +60,7 @@ class InterruptedWork:
             return all(len(self._acknowledged[kind]) >= wanted[kind] for kind in _KINDS)
 
         with ThreadPoolExecutor(len(tasks)) as pool:
-            clients = [pool.submit(self._work, *task, is_over) for task in tasks]
+            clients = [pool.submit(self._work, *task, is_over, rest_seconds) for task in tasks]
             try:
                 wait_for(is_busy, READY_SECONDS, "commits of each kind")
                 yield
@@ -69,13 +69,15 @@ class InterruptedWork:
         for client in clients:
             client.result()
 
-    def _work(self, node: NodeProcess, kind: _Kind, is_over: threading.Event) -> None:
+    def _work(
+        self, node: NodeProcess, kind: _Kind, is_over: threading.Event, rest_seconds: float
+    ) -> None:
         while not is_over.wait(0.02):
             with (
                 contextlib.suppress(psycopg.OperationalError),
                 contextlib.closing(psycopg.connect(node.dsn(), autocommit=True)) as client,
             ):
-                while not is_over.is_set():
+                while not is_over.wait(rest_seconds):
                     self._acknowledged[kind].add(kind(client))
 
     def go_on_at(self, node: NodeProcess) -> None:

@@ -6,7 +6,6 @@ Until all its nodes have been stopped, a node of this release refuses to run in 
 import contextlib
 import hashlib
 import os
-import random
 import signal
 from concurrent.futures import ThreadPoolExecutor
 
@@ -43,11 +42,8 @@ NEWER = """CREATE TABLE hosts (address inet CHECK (family(address) = 4) NOT ENFO
 """Definitions of which each release lacks some."""
 
 
-@pytest.fixture
-def chance():
-    seed = random.randrange(1 << 32)
-    print("seed", seed)
-    return random.Random(seed)
+def slow(*values):
+    return [pytest.param(each, marks=pytest.mark.slow) for each in values]
 
 
 @contextlib.contextmanager
@@ -101,7 +97,8 @@ def change_over(nodes, work, chance):
         assert b"Traceback" not in node.log_path.read_bytes()[old_bytes[node] :]
 
 
-@pytest.mark.parametrize("history", [*TOO_OLD, f"{FIRST}-{LAST}"])
+# The cases that are not slow take the releases in turns: with one group, and with several.
+@pytest.mark.parametrize("history", [*TOO_OLD[::2], *slow(*TOO_OLD[1::2], f"{FIRST}-{LAST}")])
 def test_a_killed_cluster_with_one_group(tmp_path, release, chance, history):
     with old_cluster(tmp_path, release, history, "--num-groups", "1") as cluster:
         work = InterruptedWork(cluster.nodes[0])
@@ -113,9 +110,9 @@ def test_a_killed_cluster_with_one_group(tmp_path, release, chance, history):
 @pytest.mark.parametrize(
     "history",
     [
-        *TOO_OLD,
+        *TOO_OLD[1::2],
         f"{NEXT_TO_LAST}-{LAST}",
-        pytest.param(f"{FIRST}-{LAST}", marks=pytest.mark.slow),
+        *slow(*TOO_OLD[::2], f"{FIRST}-{LAST}"),
         pytest.param(LAST_COMMITS[8], marks=pytest.mark.slow, id="the last central coordination"),
     ],
 )
@@ -134,7 +131,7 @@ def test_a_cluster_with_several_groups_that_was_killed_amid_a_move(
         work.check(cluster.nodes[1])
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.distribution("hash")
 @pytest.mark.parametrize("step", ["second_group/begin", "second_group/end"])
 def test_a_cluster_that_was_killed_amid_its_first_split(tmp_path, release, chance, step):
@@ -146,13 +143,26 @@ def test_a_cluster_that_was_killed_amid_its_first_split(tmp_path, release, chanc
         change_over(cluster.nodes, work, chance)
 
 
+def test_a_killed_cluster_of_the_last_release_keeps_its_version(tmp_path, release):
+    with old_cluster(tmp_path, release, LAST, "--num-groups", "3") as cluster:
+        work = InterruptedWork(cluster.nodes[0])
+        with work.under_way(cluster.nodes):
+            kill_all(cluster.nodes)
+        start_all(cluster.nodes)
+        for node in cluster.nodes:
+            assert cluster_version_at(node) == WIRE_VERSION - 1
+            work.check(node)
+            work.go_on_at(node)
+        assert findings(check(node, "WAIT")) == []
+
+
 def test_a_stopped_default_cluster_of_the_first_release_spreads_its_rows(tmp_path, release):
     with old_cluster(tmp_path, release, FIRST) as cluster:
         work = InterruptedWork(cluster.nodes[0])
         work.go_on_at(cluster.nodes[1])
         assert query(cluster.nodes[0], "SELECT group_id FROM [SHOW RAFT GROUPS]") == [(0,), (1,)]
         upgrade_all(cluster.nodes)
-        with work.under_way(cluster.nodes):
+        with work.under_way(cluster.nodes, rest_seconds=0.2):
             wait_for(lambda: has_spread(cluster), READY_SECONDS, "rows led by every node")
         work.check(cluster.nodes[2])
 
@@ -226,74 +236,3 @@ def require_refusal_and_go_back(node):
         node.start()
     assert digests_of(node.store) == before
     start_all([node], old)
-
-
-@pytest.mark.parametrize("history", [*TOO_OLD, f"{NEXT_TO_LAST}-{LAST}"])
-def test_a_node_beside_older_ones_exits_and_leaves_its_store(tmp_path, release, chance, history):
-    with old_cluster(tmp_path, release, history, "--num-groups", "1") as cluster:
-        node = chance.choice(cluster.nodes)
-        version, work = cluster_version_at(node), InterruptedWork(node)
-        work.go_on_at(node)
-        require_refusal_and_go_back(node)
-        work.go_on_at(node)
-        work.check(node)
-        assert cluster_version_at(node) == version
-
-
-@pytest.mark.parametrize("commit", [FIRST, NEXT_TO_LAST])
-def test_a_node_with_an_empty_store_waits_and_names_the_step(tmp_path, release, commit):
-    with (
-        ThreadPoolExecutor(1) as pool,
-        running_cluster(tmp_path, 1, environment=release(commit)) as cluster,
-    ):
-        (old,), new = cluster.nodes, cluster.make_node(1)
-        cluster.nodes.append(new)
-        starting = pool.submit(new.start, 3 * READY_SECONDS)
-        wait_for(lambda: "stop all nodes" in new.log(), READY_SECONDS, "word of the step")
-        assert query(old, "SELECT count(node_id) FROM [SHOW NODES]") == [(1,)]
-        upgrade_all([old])
-        starting.result()
-        assert cluster_version_at(new) == WIRE_VERSION
-
-
-def start_without_waiting(node, environment):
-    """Return the future of a start that may take its time."""
-    node.environment = environment
-    pool = ThreadPoolExecutor(1)
-    try:
-        return pool.submit(node.start)
-    finally:
-        pool.shutdown(wait=False)
-
-
-def test_a_member_that_comes_back_with_the_last_release_stays_out(tmp_path, release):
-    with old_cluster(tmp_path, release, f"{NEXT_TO_LAST}-{LAST}") as cluster:
-        *early, late = cluster.nodes
-        work = InterruptedWork(early[0])
-        kill_all(cluster.nodes)
-        start_all(early)
-        starting = start_without_waiting(late, release(LAST))
-        refusals = "SELECT * FROM [SHOW PEER HEALTH]"
-        wait_for(lambda: "upgrade the node" in str(query(early[0], refusals)), READY_SECONDS, "it")
-        work.go_on_at(early[1])
-        starting.result()
-        late.kill()
-        start_all([late])
-        work.check(late)
-
-
-def test_a_node_exits_if_the_older_ones_start_after_it(tmp_path, release):
-    with old_cluster(tmp_path, release, f"{NEXT_TO_LAST}-{LAST}") as cluster:
-        first, *others = cluster.nodes
-        work, version = InterruptedWork(first), cluster_version_at(first)
-        kill_all(cluster.nodes)
-        starting = start_without_waiting(first, {})
-        wait_for(lambda: "changes over once" in first.log(), READY_SECONDS, "its wait")
-        start_all(others, release(LAST))
-        with pytest.raises(NodeFailed, match=r"ended with [1-9](?s:.*)stop all nodes"):
-            starting.result()
-        assert cluster_version_at(others[0]) == version
-        work.go_on_at(others[0])
-        upgrade_all(others)
-        start_all([first])
-        work.check(first)

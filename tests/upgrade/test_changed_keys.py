@@ -9,7 +9,6 @@ import subprocess
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 import psycopg
@@ -21,7 +20,6 @@ from tests.doctor.practice import Doctor, shell, url
 from tests.fault.test_cluster_change import READY_SECONDS
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, running
-from tests.lib.releases import unpack
 from tests.lib.servers import has_spread
 from tests.lib.upgrading import raise_version, upgrade, upgrade_all
 from tests.upgrade.changed_keys import KINDS, create, verify, write
@@ -87,9 +85,10 @@ def racing(nodes: list[NodeProcess], label: str) -> Iterator[None]:
     assert query(nodes[0], counts) == [(1,)]
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("size", [1, 3])
-@pytest.mark.parametrize("history", ["4457c64", "267f1499", "4457c64-267f1499"])
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
+@pytest.mark.parametrize(
+    "history", ["4457c64", "267f1499", pytest.param("4457c64-267f1499", marks=pytest.mark.slow)]
+)
 def test_every_kind_of_index(tmp_path, release, history: str, size: int) -> None:
     upgrade_indexes(tmp_path, release, history, size)
 
@@ -133,7 +132,7 @@ def upgrade_indexes(tmp_path, release, history: str, size: int) -> None:
             assert verify(node) == set(KINDS)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("groups", ["1", "3"])
 def test_a_unique_index_of_the_first_release(tmp_path, release, groups: str) -> None:
     old = release("04c3864")
@@ -227,7 +226,7 @@ def test_rows_that_a_correction_puts_at_fault(tmp_path, release, size: int) -> N
             assert connection.execute(text).fetchall() == [("own", 4)]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("is_upgraded", [False, True])
 def test_a_backup_with_such_rows_is_restored(tmp_path, release, *, is_upgraded: bool) -> None:
     backup = str(tmp_path / "backup")
@@ -243,15 +242,15 @@ def test_a_backup_with_such_rows_is_restored(tmp_path, release, *, is_upgraded: 
         mend([restored])
 
 
-@pytest.mark.slow
-def test_a_primary_key_that_a_later_interpreter_has_folded(tmp_path) -> None:
-    old, backup = unpack("4457c64", tmp_path / "old"), str(tmp_path / "backup")
-    source = Path(old["PYTHONPATH"], "sql/extensions/citext.py")  # It folds as under Python 3.14.
-    source.write_text(
-        source.read_text().replace('"i"))\n', '"i").replace("\ua7cc", "\ua7cd"))\n', 1)
-    )
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
+def test_a_primary_key_that_a_later_interpreter_has_folded(
+    tmp_path, altered_release, size: int
+) -> None:
+    as_python_3_14 = '"i"))\n', '"i").replace("\ua7cc", "\ua7cd"))\n'
+    old = altered_release("4457c64", "sql/extensions/citext.py", *as_python_3_14)
+    backup = str(tmp_path / "backup")
     look_up = "SELECT n FROM t WHERE k = '\ua7cc'"
-    with nodes_of(tmp_path, old, 3) as nodes:
+    with nodes_of(tmp_path, old, size) as nodes:
         query(nodes[0], "CREATE EXTENSION citext; CREATE TABLE t (k citext PRIMARY KEY, n int)")
         query(nodes[0], "CREATE INDEX ON t (abs(n)); INSERT INTO t VALUES ('\ua7cc', 1)")
         assert query(nodes[0], "SELECT n FROM t WHERE k = '\ua7cd'") == [(1,)]
@@ -280,11 +279,13 @@ INSERT INTO note SELECT generate_series(1, 2), 'foo-bar-1'
 
 
 @pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
-def test_words_that_an_earlier_interpreter_has_split(tmp_path, monkeypatch, size: int) -> None:
-    old = unpack("267f1499", tmp_path / "old")
-    source = Path(old["PYTHONPATH"], "sql/functions/text_search/parser.py")
+def test_words_that_an_earlier_interpreter_has_split(
+    tmp_path, altered_release, monkeypatch, size: int
+) -> None:
     # It keeps a hyphen as under Python 3.11.2.
-    source.write_text(source.read_text().replace("(?:-{word})++", "(?>-{word})++-?"))
+    old = altered_release(
+        "267f1499", "sql/functions/text_search/parser.py", "(?:-{word})++", "(?>-{word})++-?"
+    )
     monkeypatch.setenv("PGOPTIONS", "-c enable_seqscan=off -c nodedb.forwarding=off")
     search = "SELECT id FROM note WHERE to_tsvector('simple', v) @@ '{}'"
 
@@ -341,11 +342,12 @@ def verify_mended_lists(node: NodeProcess) -> None:
     assert query(node, "SELECT v FROM fixed WHERE v <> '{c}'") == [(["b"],)]
 
 
-def test_malformed_arrays_that_an_earlier_interpreter_has_accepted(tmp_path) -> None:
-    old, backup = unpack("267f1499", tmp_path / "old"), str(tmp_path / "backup")
-    source = Path(old["PYTHONPATH"], "sql/types/array.py")
+def test_malformed_arrays_that_an_earlier_interpreter_has_accepted(
+    tmp_path, altered_release
+) -> None:
     # It takes a comma before the last brace as under Python 3.11.2.
-    source.write_text(source.read_text().replace(r"]++)*+\}", r"]++)*+,?\}"))
+    old = altered_release("267f1499", "sql/types/array.py", r"]++)*+\}", r"]++)*+,?\}")
+    backup = str(tmp_path / "backup")
     with nodes_of(tmp_path, old, 1) as (node,):
         query(node, LISTS)
         command = [NODEDB, "backup", "--url", url(node), backup]

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
     from tests.lib.node_process import NodeProcess
 
-pytestmark = [pytest.mark.slow, pytest.mark.distribution("auto")]
+pytestmark = pytest.mark.distribution("auto")
 WORK = """
     CREATE TABLE t{0} (id serial PRIMARY KEY, name text UNIQUE, v numeric CHECK (v > 0));
     CREATE INDEX ON t{0} (lower(name), v) WHERE v > 5;
@@ -54,6 +54,7 @@ def test_a_rolling_upgrade_leaves_no_finding(tmp_path: Path, release) -> None:
         assert findings(check(cluster.nodes[0], "WAIT")) == []
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("commit", RELEASES[:-1])
 def test_a_node_that_catches_up_after_the_change_over_leaves_no_finding(
     tmp_path: Path, release, commit: str

@@ -8,16 +8,17 @@ from psycopg.errors import DataCorrupted
 from tests.lib.cluster_process import wait_for
 from tests.lib.flipped_bits import flip_in_store
 from tests.lib.node_process import NodeProcess, running
-from tests.lib.releases import RELEASES, unpack
+from tests.lib.releases import RELEASES
 
 CONTENT = "SELECT count(*), md5(string_agg(id || v, '' ORDER BY id)) FROM t"
 
 
 @pytest.mark.every_run
-@pytest.mark.parametrize("release", [*RELEASES[:2], "b0ae925"])
-def test_a_store_gains_checksums(tmp_path: Path, release: str) -> None:
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("commit", [*RELEASES[:2], "b0ae925"])
+def test_a_store_gains_checksums(tmp_path: Path, release, commit: str) -> None:
     old = NodeProcess(tmp_path / "store")
-    old.environment = unpack(release, tmp_path / "release")
+    old.environment = release(commit)
     try:
         with old.start().connect() as connection:
             connection.execute("CREATE TABLE t (id int PRIMARY KEY, v text)")

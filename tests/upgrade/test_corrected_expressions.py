@@ -5,7 +5,6 @@ import pytest
 
 from tests.lib.cluster_process import query, wait_for
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import unpack
 
 LISTS = """
 CREATE TABLE t (r real, c char(4)); INSERT INTO t VALUES (0.1, 'ab');
@@ -25,11 +24,11 @@ INSERT INTO doc VALUES (1, 'ann', 'a', 'B'), (2, 'ANN', 'c', 'B')
 
 
 @pytest.fixture
-def upgraded(tmp_path):
+def upgraded(tmp_path, release):
     node = NodeProcess(tmp_path / "store")
 
-    def from_release(release, definitions):
-        node.environment = unpack(release, tmp_path / "old")
+    def from_release(commit, definitions):
+        node.environment = release(commit)
         query(node.start(), definitions)
         assert node.stop() == 0
         node.environment = {}

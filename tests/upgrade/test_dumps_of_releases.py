@@ -9,12 +9,10 @@ from tests.isolation.postgresql import BINARIES, running_postgresql
 from tests.lib.cluster_process import query
 from tests.lib.dumps import output_of
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import unpack
 
-pytestmark = [
-    pytest.mark.slow,
-    pytest.mark.skipif(not (BINARIES / "postgres").exists(), reason="PostgreSQL 15 is missing"),
-]
+pytestmark = pytest.mark.skipif(
+    not (BINARIES / "postgres").exists(), reason="PostgreSQL 15 is missing"
+)
 DEFINITIONS = """
 CREATE EXTENSION citext;
 CREATE TEXT SEARCH CONFIGURATION plain (COPY = simple);
@@ -42,11 +40,12 @@ CREATE FUNCTION bump(x citext) RETURNS int
 """
 
 
-@pytest.mark.parametrize("release", ["4457c64", "267f1499", "820dd788"])
-def test_stored_definitions_are_restored(tmp_path: Path, release: str) -> None:
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("commit", ["4457c64", "267f1499", "820dd788"])
+def test_stored_definitions_are_restored(tmp_path: Path, release, commit: str) -> None:
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack(release, tmp_path / "old")
+        node.environment = release(commit)
         query(node.start(), DEFINITIONS)
         assert node.stop() == 0
         node.environment = {}

@@ -25,7 +25,6 @@ def check_session(gateway):
     assert first == again
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(400)
 @pytest.mark.distribution("auto")
 def test_either_side_may_be_the_older(tmp_path, release):

@@ -60,7 +60,6 @@ def test_a_release_refuses_a_newer_store_and_its_backup(tmp_path, release, commi
         target.kill()
 
 
-@pytest.mark.slow
 def test_a_repository_serves_the_old_release_until_the_version_is_raised(tmp_path, release):
     old, repository = release(RELEASES[-1]), tmp_path / "repository"
     archive = "backup", "archive", repository, "--once"
@@ -92,7 +91,6 @@ def test_a_repository_serves_the_old_release_until_the_version_is_raised(tmp_pat
             assert db.execute("SELECT count(*) FROM late").fetchall() == [(50,)]
 
 
-@pytest.mark.slow
 def test_old_nodes_replace_the_upgraded_ones(tmp_path, release):
     old = release(RELEASES[-1])
     with running_cluster(tmp_path, environment=old) as cluster:

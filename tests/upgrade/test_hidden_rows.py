@@ -5,7 +5,6 @@ import pytest
 from tests.doctor.practice import Doctor, url
 from tests.lib.cluster_process import query, wait_for
 from tests.lib.node_process import NodeProcess, running
-from tests.lib.releases import unpack
 from tests.lib.subscribers import WAIT_SECONDS, running_postgresql
 
 TABLES = "CREATE TABLE guarded (id int PRIMARY KEY); CREATE TABLE plain (id int PRIMARY KEY)"
@@ -19,7 +18,7 @@ def primary(request, tmp_path):
         yield connection
 
 
-def test_a_standby_is_told_until_it_has_copied_again(primary, tmp_path):
+def test_a_standby_is_told_until_it_has_copied_again(primary, tmp_path, release):
     primary.execute(f"""{TABLES}; INSERT INTO guarded VALUES (0);
         ALTER TABLE guarded ENABLE ROW LEVEL SECURITY; CREATE ROLE follower LOGIN REPLICATION;
         GRANT SELECT ON guarded, plain TO follower; CREATE PUBLICATION p FOR ALL TABLES""")
@@ -34,7 +33,7 @@ def test_a_standby_is_told_until_it_has_copied_again(primary, tmp_path):
         wait_for(lambda: (number,) in query(node, "TABLE plain"), WAIT_SECONDS, "row")
 
     try:
-        node.environment = unpack("267f1499", tmp_path / "old")
+        node.environment = release("267f1499")
         node.start()
         query(node, TABLES)
         query(node, subscribe)

@@ -4,9 +4,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+import pytest
+
 from tests.fault.test_cluster_change import READY_SECONDS
-from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.cluster_process import query, wait_for
 from tests.lib.upgrading import upgrade_all
+from tests.upgrade.test_changed_keys import nodes_of
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -29,9 +32,9 @@ def estimates(node: NodeProcess) -> list[int]:
     return [query(node, text)[0][0][0]["Plan"]["Plan Rows"] for text in explained]
 
 
-def test_a_table_of_a_release_without_them(tmp_path: Path, release) -> None:
-    with running_cluster(tmp_path, 3, environment=release("c6f27bdb")) as cluster:
-        nodes = cluster.nodes
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
+def test_a_table_of_a_release_without_them(tmp_path: Path, release, size: int) -> None:
+    with nodes_of(tmp_path, release("c6f27bdb"), size) as nodes:
         query(nodes[0], TABLE)
         query(nodes[0], "ALTER TABLE a SET (autovacuum_enabled = off)")
         query(nodes[0], "ANALYZE a")

@@ -9,13 +9,26 @@ from tests.lib.transfers import check_transfers, kill_amid_transfers, open_accou
 pytestmark = pytest.mark.timeout(600)
 AT_HOME = pytest.mark.distribution("auto")
 
+SAMPLE = {
+    *(f"by itself-{each}" for each in RELEASES),
+    f"three groups-{RELEASES[1]}",
+    f"homes-{RELEASES[-1]}",
+}
+"""The cases that are not slow."""
+
+
+def case(layout, groups, commit, *marks):
+    name = f"{layout}-{commit}"
+    marks += () if name in SAMPLE else (pytest.mark.slow,)
+    return pytest.param(groups, commit, marks=marks, id=name)
+
 
 @pytest.mark.parametrize(
     ("groups", "commit"),
     [
-        *(pytest.param("", each, id=f"by itself-{each}") for each in RELEASES),
-        *(pytest.param("3", each, id=f"three groups-{each}") for each in RELEASES),
-        *(pytest.param("3", each, marks=AT_HOME, id=f"homes-{each}") for each in RELEASES[2:]),
+        *(case("by itself", "", each) for each in RELEASES),
+        *(case("three groups", "3", each) for each in RELEASES),
+        *(case("homes", "3", each, AT_HOME) for each in RELEASES[2:]),
     ],
 )
 def test_a_store_that_was_left_amid_commits_comes_over(tmp_path, release, groups, commit):

@@ -9,7 +9,6 @@ from nodedb.cli.main import main
 from tests.e2e.test_backup import url_of
 from tests.lib.cluster_process import query
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import unpack
 
 DEFINITIONS = """
 CREATE TYPE mark AS ENUM ('low', 'high');
@@ -37,11 +36,11 @@ INSERT INTO t VALUES (6)
 
 @pytest.mark.parametrize("is_dropped_by_release", [False, True])
 def test_a_cast_of_a_release_is_dropped(
-    tmp_path: Path, capsys: pytest.CaptureFixture[str], *, is_dropped_by_release: bool
+    tmp_path: Path, release, capsys: pytest.CaptureFixture[str], *, is_dropped_by_release: bool
 ) -> None:
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack("4457c64", tmp_path / "old")
+        node.environment = release("4457c64")
         query(node.start(), DEFINITIONS)
         if is_dropped_by_release:
             query(node, "DROP CAST (int AS mark)")

@@ -7,7 +7,6 @@ import psycopg
 
 from tests.lib.cluster_process import query
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import unpack
 
 OPERATORS = """
 CREATE FUNCTION always({0}, {0}) RETURNS bool IMMUTABLE RETURN true;
@@ -42,11 +41,11 @@ def meanings(node: NodeProcess, name: str) -> tuple[Any, ...]:
     return is_in_domain, *query(node, f"SELECT {values} FROM {name}_t, {name}_m, {name}_v")[0]
 
 
-def test_definitions_keep_the_operators_that_they_imply(tmp_path: Path) -> None:
+def test_definitions_keep_the_operators_that_they_imply(tmp_path: Path, release) -> None:
     own, builtin = (*[True] * 5, False), (False,) * 6
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack("4457c64", tmp_path / "old")
+        node.environment = release("4457c64")
         query(node.start(), "CREATE DOMAIN word AS text;" + OPERATORS.format("varchar"))
         query(
             node, DEFINITIONS.format("old", "varchar") + ";" + DEFINITIONS.format("plain", "word")

@@ -7,7 +7,7 @@ import pytest
 
 from tests.lib.cluster_process import query
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import RELEASES, unpack
+from tests.lib.releases import RELEASES
 
 CONDITION = """s::text = ANY ((ARRAY['a'::varchar, 'b'])::text[]) AND s <> 'c'::varchar
     AND z > '2024-01-01'::timestamptz AND i << '10.1'::cidr"""
@@ -16,10 +16,10 @@ COLUMNS = f"""(n int, z timestamptz, i inet, s varchar DEFAULT lower('A'::varcha
 INDEX = f"((s || 'x'::varchar)) WHERE {CONDITION}"
 
 
-def test_the_same_text_is_the_same_definition(tmp_path: Path) -> None:
+def test_the_same_text_is_the_same_definition(tmp_path: Path, release) -> None:
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack(RELEASES[-1], tmp_path / "old")
+        node.environment = release(RELEASES[-1])
         query(node.start(), f"CREATE TABLE divided {COLUMNS} PARTITION BY LIST (n)")
         query(node, f"CREATE INDEX ON divided {INDEX}; CREATE TABLE older {COLUMNS}")
         assert node.stop() == 0

@@ -6,7 +6,6 @@ import pytest
 
 from tests.lib.cluster_process import query
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import unpack
 
 DEFINITIONS = """
 CREATE ROLE readers; CREATE ROLE aloof NOINHERIT IN ROLE readers; CREATE ROLE heir IN ROLE readers;
@@ -48,11 +47,14 @@ def answers(node: NodeProcess, options: str = "") -> list[object]:
         return [connection.execute(question).fetchall() for question in QUESTIONS]
 
 
-@pytest.mark.parametrize("release", ["4457c64", "866eff54"])
-def test_its_definitions_answer_as_before_under_both_versions(tmp_path: Path, release: str) -> None:
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("commit", ["4457c64", "866eff54"])
+def test_its_definitions_answer_as_before_under_both_versions(
+    tmp_path: Path, release, commit: str
+) -> None:
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack(release, tmp_path / "old")
+        node.environment = release(commit)
         query(node.start(), DEFINITIONS)
         before = answers(node)
         assert node.stop() == 0

@@ -12,13 +12,13 @@ from tests.lib.upgrading import raise_version, upgrade
 
 pytestmark = [pytest.mark.timeout(600), pytest.mark.distribution("auto")]
 READS = ("SELECT n FROM t WHERE id = 1", "SELECT max(n) FROM t")
-ROUNDS = 50
 
 
 class Clients:
     """One client for each node, which raises a counter and then reads it."""
 
-    def __init__(self, pool: ThreadPoolExecutor) -> None:
+    def __init__(self, pool: ThreadPoolExecutor, rounds_per_step: int) -> None:
+        self._rounds_per_step = rounds_per_step
         self._pool, self._working, self._known, self._rounds = pool, {}, 0, {}
 
     def begin(self, node) -> None:
@@ -43,7 +43,7 @@ class Clients:
                 self._rounds[node] += 1
 
     def go_on(self) -> None:
-        wanted = {node: self._rounds[node] + ROUNDS for node in self._working}
+        wanted = {node: self._rounds[node] + self._rounds_per_step for node in self._working}
 
         def is_done() -> bool:
             for _, work in self._working.values():
@@ -53,15 +53,19 @@ class Clients:
         wait_for(is_done, READY_SECONDS, "further reads at each node")
 
 
-@pytest.mark.slow
-def test_clients_of_the_other_nodes_get_no_error(tmp_path, release):
+def count_reading_replicas(cluster) -> int:
+    return sum(node.metric("nodedb_replica_reads_total") > 0 for node in cluster.nodes)
+
+
+@pytest.mark.parametrize("rounds", [10, pytest.param(50, marks=pytest.mark.slow)])
+def test_clients_of_the_other_nodes_get_no_error(tmp_path, release, rounds):
     old = release(RELEASES[-1])
     with running_cluster(tmp_path, environment=old) as cluster, ThreadPoolExecutor(3) as pool:
         query(
             cluster.nodes[0],
             "CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0)",
         )
-        clients = Clients(pool)
+        clients = Clients(pool, rounds)
         with contextlib.ExitStack() as stack:
             for node in cluster.nodes:
                 clients.begin(node)
@@ -72,7 +76,9 @@ def test_clients_of_the_other_nodes_get_no_error(tmp_path, release):
                 upgrade(node)
                 clients.begin(node)
             raise_version(cluster.nodes[0])
+            wait_for(
+                lambda: count_reading_replicas(cluster) >= 2, READY_SECONDS, "followers' reads"
+            )
             clients.go_on()
-            assert sum(node.metric("nodedb_replica_reads_total") > 0 for node in cluster.nodes) >= 2
             for node in cluster.nodes:
                 clients.end(node)

@@ -7,7 +7,6 @@ from psycopg import errors
 
 from tests.lib.cluster_process import query
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import unpack
 
 DEFINITIONS = """
 CREATE TYPE state AS ENUM ('open', 'done');
@@ -21,10 +20,10 @@ VIEWS = ("counted", "sorted", "listed")
 RENAME = "ALTER TYPE state RENAME VALUE '{}' TO '{}'"
 
 
-def test_a_stale_label_fails_until_it_is_renamed_again(tmp_path: Path) -> None:
+def test_a_stale_label_fails_until_it_is_renamed_again(tmp_path: Path, release) -> None:
     node = NodeProcess(tmp_path / "store")
     try:
-        node.environment = unpack("267f1499", tmp_path / "old")
+        node.environment = release("267f1499")
         query(node.start(), DEFINITIONS)
         query(node, RENAME.format("open", "new"))
         assert node.stop() == 0

@@ -11,14 +11,14 @@ from tests.lib.cluster_process import query, wait_for
 from tests.lib.upgrading import upgrade_all
 from tests.upgrade.test_changed_keys import OUTDATED, nodes_of, wait_until_clean
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 KEY = "CREATE OR REPLACE FUNCTION k(n int) RETURNS int IMMUTABLE LANGUAGE sql AS "
 SESSIONS = "SELECT datid FROM pg_stat_activity WHERE application_name = 'nodedb renewal'"
 RENEWING = f"SELECT 1 FROM pg_database d WHERE oid IN ({SESSIONS})"
 FILLING = "SELECT 1 FROM pg_stat_progress_create_index WHERE tuples_done BETWEEN 1 AND 5000"
 
 
-@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
 def test_renewal_gives_way_to_ddl_at_every_node(tmp_path, release, size: int) -> None:
     with nodes_of(tmp_path, release("4457c64"), size) as nodes:
         query(
@@ -35,7 +35,7 @@ def test_renewal_gives_way_to_ddl_at_every_node(tmp_path, release, size: int) ->
         wait_until_clean(nodes)
 
 
-@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
 def test_renewal_keeps_no_database_in_use(tmp_path, release, size: int) -> None:
     with nodes_of(tmp_path, release("4457c64"), size) as nodes:
         query(nodes[0], "CREATE ROLE tenant CREATEDB")

@@ -1,7 +1,5 @@
 """A slot of an earlier release goes on after an upgrade, from the LSNs that its consumer has."""
 
-import pytest
-
 from tests.fault.test_cluster_change import READY_SECONDS
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import NodeProcess
@@ -67,7 +65,6 @@ def test_a_standalone_node(tmp_path, release):
         node.kill()
 
 
-@pytest.mark.slow
 def test_a_cluster(tmp_path, release):
     old = release("4457c64")
     with running_cluster(tmp_path, 3, "--num-groups", "3", environment=old) as cluster:

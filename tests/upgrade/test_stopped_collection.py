@@ -8,15 +8,14 @@ from tests.fault.collection import FLAGS, SECONDS, stored_versions
 from tests.lib import planted_node
 from tests.lib.cluster_process import query, wait_for
 from tests.lib.node_process import NodeProcess
-from tests.lib.releases import unpack
 
 ROWS = 1000
 
 
-def test_a_half_cleared_table_goes_after_the_upgrade(tmp_path):
+def test_a_half_cleared_table_goes_after_the_upgrade(tmp_path, release):
     node = NodeProcess(tmp_path / "store", *FLAGS)
     try:
-        node.environment = unpack("267f1499", tmp_path / "old")
+        node.environment = release("267f1499")
         with pytest.MonkeyPatch.context() as patch:
             planted_node.plant(patch, planted_node.clears_only_a_beginning)
             node.start()

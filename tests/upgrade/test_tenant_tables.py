@@ -32,7 +32,6 @@ def require_unique(nodes, table, numbers):
                     connection.execute(f"INSERT INTO {table} VALUES ({tenant}, 0, {email})")
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_unique_keys_hold_after_an_upgrade(tmp_path, release):
     old, numbers = release("267f1499"), {"older": count(1), "reindexed": count(1)}
@@ -56,7 +55,6 @@ def test_unique_keys_hold_after_an_upgrade(tmp_path, release):
         assert findings(check(first, "WAIT")) == []
 
 
-@pytest.mark.slow
 def test_the_tenant_column_of_an_earlier_release_becomes_nullable(tmp_path, release):
     def require_rows(expected):
         found = "SELECT org FROM t WHERE n BETWEEN 1 AND 3 ORDER BY n"

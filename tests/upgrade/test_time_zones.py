@@ -121,8 +121,7 @@ def test_nodes_get_newer_time_zones(tmp_path, tzdatas, release, commit: str, siz
         verify_renewed(nodes)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("size", [1, 3])
+@pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)])
 def test_indexes_that_record_no_time_zones(tmp_path, tzdatas, release, size: int) -> None:
     with nodes_of(tmp_path, installing(tzdatas[0], release("820dd788")), size) as nodes:
         query(nodes[0], SCHEMA)
@@ -136,7 +135,6 @@ def test_indexes_that_record_no_time_zones(tmp_path, tzdatas, release, size: int
         verify_renewed(nodes)
 
 
-@pytest.mark.slow
 def test_an_older_nodes_open_transaction_holds_no_write_up(tmp_path, tzdatas, release) -> None:
     earlier = installing(tzdatas[0], release(RELEASES[-1]))
     look_up = f"SELECT count(*) FROM t WHERE {LOCAL} = '2026-12-1 12:00'"
@@ -149,7 +147,6 @@ def test_an_older_nodes_open_transaction_holds_no_write_up(tmp_path, tzdatas, re
         assert holder.execute(look_up).fetchall() == [(1,)]
 
 
-@pytest.mark.slow
 def test_a_backup_is_restored_under_newer_time_zones(tmp_path, tzdatas) -> None:
     backup = str(tmp_path / "backup")
     with nodes_of(tmp_path, installing(tzdatas[0], {}), 1) as (node,):

@@ -1,7 +1,5 @@
 """Transaction ids never fall below those that an earlier release has handed out."""
 
-import pytest
-
 from tests.e2e.test_backup import back_up, restore
 from tests.e2e.test_transaction_ids import OWN_ID, XMIN
 from tests.lib.cluster_process import query, running_cluster
@@ -29,7 +27,6 @@ def test_an_upgraded_store_and_a_restored_backup(tmp_path, release):
         check_above(new, old_id)
 
 
-@pytest.mark.slow
 def test_a_cluster(tmp_path, release):
     old = release("4457c64")
     with running_cluster(tmp_path, 3, "--num-groups", "3", environment=old) as cluster:
