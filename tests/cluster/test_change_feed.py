@@ -10,7 +10,7 @@ import psycopg
 import pytest
 
 from tests.cluster.test_relocation import Transfers, groups, make_accounts, moving
-from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.cluster_process import query, running_cluster, wait_sparingly
 from tests.lib.node_process import running
 
 if TYPE_CHECKING:
@@ -44,9 +44,9 @@ def test_feed_survives_vshard_moves_table_rewrites_and_a_kill(
         query(node, CREATE)
         query(node, "UPDATE t SET b = 1")
         query(node, f"ALTER CLUSTER MOVE VSHARDS 0-{last} TO GROUP 2")
-        wait_for(lambda: query(node, OWNERS) == [(2,)], 60, "the move")
+        wait_sparingly(lambda: query(node, OWNERS) == [(2,)], 60, "the move")
         query(node, "ALTER GROUP 2 SPLIT")
-        wait_for(lambda: len(query(node, OWNERS)) == 2, 60, "the split")
+        wait_sparingly(lambda: len(query(node, OWNERS)) == 2, 60, "the split")
         query(node, "ALTER TABLE t ALTER b TYPE bigint; DELETE FROM t WHERE a = 2")
         query(node, "TRUNCATE t; INSERT INTO t SELECT generate_series(1, 9)")
         query(node, "TRUNCATE t")
@@ -72,30 +72,36 @@ def test_feed_survives_vshard_moves_table_rewrites_and_a_kill(
         assert changes(node) == []
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("group_count", ["", "3"])
+@pytest.mark.parametrize(
+    ("group_count", "rows", "kept_mib"),
+    [
+        ("3", 20_000, 5),
+        pytest.param("", 120_000, 32, marks=pytest.mark.slow),
+        pytest.param("3", 120_000, 32, marks=pytest.mark.slow),
+    ],
+)
 def test_a_bulk_load_is_one_commit_and_too_much_loses_the_slot(
-    tmp_path: Path, group_count: str
+    tmp_path: Path, group_count: str, rows: int, kept_mib: int
 ) -> None:
-    with running(tmp_path / "s", "--set", "max_slot_wal_keep_size=32", groups=group_count) as node:
+    flags = "--set", f"max_slot_wal_keep_size={kept_mib}"
+    with running(tmp_path / "s", *flags, groups=group_count) as node:
         query(node, "CREATE TABLE t (a int PRIMARY KEY, b text)")
         query(node, CREATE)
         with node.connect().cursor().copy("COPY t (a) FROM STDIN") as copy:
-            copy.write("\n".join(map(str, range(120_000))))
+            copy.write("\n".join(map(str, range(rows))))
         counts = f"SELECT count(*), count(DISTINCT data), count(DISTINCT xid::text) FROM {CHANGES}"
-        assert query(node, counts) == [(120_002, 120_002, 1)]
+        assert query(node, counts) == [(rows + 2, rows + 2, 1)]
         query(node, "UPDATE t SET b = repeat('x', 1000)")
         status = "SELECT wal_status FROM pg_replication_slots"
-        wait_for(lambda: query(node, status) == [("lost",)], 60, "loss of the slot")
+        wait_sparingly(lambda: query(node, status) == [("lost",)], 60, "loss of the slot")
         with pytest.raises(psycopg.errors.ObjectNotInPrerequisiteState):
             changes(node)
         if group_count:  # A new group gets rows, though no slot wants its journal.
             query(node, "TRUNCATE t")
             query(node, "ALTER GROUP 2 SPLIT")
-            wait_for(lambda: len(query(node, OWNERS)) == 4, 60, "the split")
+            wait_sparingly(lambda: len(query(node, OWNERS)) == 4, 60, "the split")
 
 
-@pytest.mark.slow
 @pytest.mark.distribution("hash")
 def test_any_node_goes_on_while_the_only_group_is_split(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
@@ -110,15 +116,15 @@ def test_any_node_goes_on_while_the_only_group_is_split(tmp_path: Path) -> None:
             return found.count("COMMIT") >= count
 
         with Transfers(cluster) as transfers:
-            wait_for(lambda: read_on(30), 60, "transfers")
+            wait_sparingly(lambda: read_on(30), 60, "transfers")
             query(cluster.nodes[1], "ALTER GROUP 1 SPLIT")
-            wait_for(
+            wait_sparingly(
                 lambda: read_on(0) and len(groups(cluster)) == 2 and not moving(cluster),
                 120,
                 "two groups with rows",
             )
             seen = found.count("COMMIT")
-            wait_for(lambda: read_on(seen + 30), 60, "transfers")
+            wait_sparingly(lambda: read_on(seen + 30), 60, "transfers")
         read_on(0)
         assert not transfers.faults
         kinds = [line.split(":")[0] for line in found]
@@ -133,7 +139,6 @@ GATE = """CREATE TABLE gate (a int); SELECT pg_advisory_lock(1);
         FOR EACH ROW EXECUTE FUNCTION wait()"""
 
 
-@pytest.mark.slow
 def test_a_frozen_nodes_commit_without_a_record_does_not_follow_the_first_slot(
     tmp_path: Path,
 ) -> None:
@@ -145,7 +150,7 @@ def test_a_frozen_nodes_commit_without_a_record_does_not_follow_the_first_slot(
     ):
         gate = remote.connect()
         gate.execute(GATE)
-        wait_for(cluster.is_whole, 60, "three voters")
+        wait_sparingly(cluster.is_whole, 60, "three voters")
         creator = cluster.leader(0)
         creator.connect().execute(f"""CREATE TABLE t (a int); CREATE EXTENSION postgres_fdw;
             CREATE SERVER r FOREIGN DATA WRAPPER postgres_fdw
@@ -163,7 +168,9 @@ def test_a_frozen_nodes_commit_without_a_record_does_not_follow_the_first_slot(
         writer.execute("BEGIN; INSERT INTO t VALUES (1); UPDATE t SET a = 2")
         writer.execute("INSERT INTO gate VALUES (1)")
         commit = pool.submit(writer.execute, "COMMIT")
-        wait_for(lambda: query(remote, "SELECT 1 FROM pg_locks WHERE NOT granted"), 60, "a commit")
+        wait_sparingly(
+            lambda: query(remote, "SELECT 1 FROM pg_locks WHERE NOT granted"), 60, "a commit"
+        )
         frozen.signal(signal.SIGSTOP)
         query(creator, CREATE)
         gate.close()

@@ -10,11 +10,11 @@ from psycopg import errors
 
 from bench import redistribution
 from tests.lib.archived import Archived
-from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.cluster_process import query, wait_for, wait_sparingly
 from tests.lib.node_process import running
 from tests.lib.online_load import Statement
 from tests.lib.redistributed import LONG_LENGTH, change, distribution_of, rows_of
-from tests.lib.servers import has_spread
+from tests.lib.servers import default_cluster
 
 pytestmark = [pytest.mark.timeout(400), pytest.mark.distribution("auto")]
 ROWS = 3000
@@ -44,12 +44,15 @@ def hashed_keys(node):
     return query(node, "SELECT sum(keys) FROM [SHOW RANGES] WHERE vshard_id < 1024")[0][0]
 
 
+@pytest.mark.soak
 def test_both_ways_under_writers_a_subscriber_and_kills(tmp_path):
+    """This runs the benchmark. ``test_interrupted_distribution.py`` has a kill amid a copy."""
     redistribution.run(tmp_path, 50_000, random.randrange(1 << 30))
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_a_key_is_widened_under_writers_a_subscriber_and_a_kill(tmp_path):
+    """This runs the benchmark. The simulation rewrites under writers in ``test_fills.py``."""
     redistribution.run(tmp_path, 100_000, random.randrange(1 << 30), rewrites=True)
 
 
@@ -188,49 +191,58 @@ def test_a_change_that_does_not_fit_is_refused_before_it_begins(tmp_path):
         assert (hashed_keys(node), query(node, left)) == (before, [(28_000,)])
 
 
-def test_the_cluster_hashes_a_table_that_outgrows_its_home(tmp_path):
-    with running_cluster(tmp_path) as cluster:
-        node = cluster.nodes[0]
-        wait_for(lambda: has_spread(cluster), WAIT_SECONDS, "rows led by every node")
-        make_table(node, 6000, "fixed", "WITH (distribution = 'home')")
-        make_table(node, 100, "small")
-        make_table(node, 6000)
-        query(
-            node,
-            "CREATE FUNCTION twice(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql"
-            " AS 'BEGIN RETURN (SELECT 2 * n); END'; CREATE UNIQUE INDEX ON t (twice(id))",
-        )
-        query(node, "ALTER CLUSTER SET home_table_size_max = 1")
-        shown = "SELECT table_name, distribution, is_fixed FROM nodedb_internal.table_distributions"
-        expected = [("fixed", "home", True), ("small", "home", False), ("t", "hash", False)]
-        wait_for(lambda: query(node, shown) == expected, WAIT_SECONDS, "hashed table")
-        assert query(cluster.nodes[1], "SELECT count(*) FROM t") == [(6000,)]
-        events = "SELECT message FROM nodedb_internal.events WHERE kind ~ '^hashing'"
-        ((reason,),) = query(node, events)
-        assert "table nodedb.public.t has" in reason
-        assert "above home_table_size_max (1 MiB)" in reason
-        query(node, "ALTER TABLE t RESET (distribution)")
-        assert query(node, shown) == expected
-        query(node, "ALTER TABLE t SET (distribution = 'home')")
-        assert query(node, "SELECT id FROM t WHERE twice(id) = 14") == [(7,)]
+@pytest.fixture(scope="module")
+def shared_cluster(tmp_path_factory):
+    with default_cluster(tmp_path_factory.mktemp("online")) as cluster:
+        yield cluster
 
 
-def test_rows_move_between_groups_while_a_change_waits(tmp_path):
-    with running_cluster(tmp_path) as cluster:
-        node = cluster.nodes[0]
-        wait_for(lambda: has_spread(cluster), WAIT_SECONDS, "rows led by every node")
-        make_table(node)
-        place = "SELECT vshard_id, group_id FROM nodedb_internal.table_distributions"
-        ((home, first),) = query(node, place)
-        reader, statement = held_before_the_swap(node)
-        for gone, group_id in enumerate((first % 3 + 1, first), 1):
-            query(node, f"ALTER CLUSTER MOVE VSHARDS {home} TO GROUP {group_id}")
-            wait_for(lambda g=group_id: query(node, place) == [(home, g)], WAIT_SECONDS, "move")
-            query(node, f"DELETE FROM t WHERE id = {gone}")
-        reader.execute("COMMIT")
-        assert statement.end() is None
-        assert query(node, "SELECT count(*), min(id) FROM t") == [(ROWS - 2, 3)]
-        query(node, "ALTER GROUP 3 MERGE INTO 2")
-        wait_for(lambda: not query(node, "SHOW MIGRATIONS"), WAIT_SECONDS, "emptied group")
-        query(node, "ALTER TABLE t SET (distribution = 'home')")
-        assert query(node, "SELECT count(*), min(id) FROM t") == [(ROWS - 2, 3)]
+@pytest.fixture
+def cluster(shared_cluster):
+    query(shared_cluster.nodes[0], "ALTER CLUSTER RESET ALL")
+    query(shared_cluster.nodes[0], "DROP TABLE IF EXISTS t, fixed, small")
+    return shared_cluster
+
+
+def test_the_cluster_hashes_a_table_that_outgrows_its_home(cluster):
+    node = cluster.nodes[0]
+    make_table(node, 6000, "fixed", "WITH (distribution = 'home')")
+    make_table(node, 100, "small")
+    make_table(node, 6000)
+    query(
+        node,
+        "CREATE FUNCTION twice(n int) RETURNS int IMMUTABLE LANGUAGE plpgsql"
+        " AS 'BEGIN RETURN (SELECT 2 * n); END'; CREATE UNIQUE INDEX ON t (twice(id))",
+    )
+    query(node, "ALTER CLUSTER SET home_table_size_max = 1")
+    shown = "SELECT table_name, distribution, is_fixed FROM nodedb_internal.table_distributions"
+    expected = [("fixed", "home", True), ("small", "home", False), ("t", "hash", False)]
+    wait_sparingly(lambda: query(node, shown) == expected, WAIT_SECONDS, "hashed table")
+    assert query(cluster.nodes[1], "SELECT count(*) FROM t") == [(6000,)]
+    events = "SELECT message FROM nodedb_internal.events WHERE kind ~ '^hashing'"
+    ((reason,),) = query(node, events)
+    assert "table nodedb.public.t has" in reason
+    assert "above home_table_size_max (1 MiB)" in reason
+    query(node, "ALTER TABLE t RESET (distribution)")
+    assert query(node, shown) == expected
+    query(node, "ALTER TABLE t SET (distribution = 'home')")
+    assert query(node, "SELECT id FROM t WHERE twice(id) = 14") == [(7,)]
+
+
+def test_rows_move_between_groups_while_a_change_waits(cluster):
+    node = cluster.nodes[0]
+    make_table(node)
+    place = "SELECT vshard_id, group_id FROM nodedb_internal.table_distributions"
+    ((home, first),) = query(node, place)
+    reader, statement = held_before_the_swap(node)
+    for gone, group_id in enumerate((first % 3 + 1, first), 1):
+        query(node, f"ALTER CLUSTER MOVE VSHARDS {home} TO GROUP {group_id}")
+        wait_sparingly(lambda g=group_id: query(node, place) == [(home, g)], WAIT_SECONDS, "move")
+        query(node, f"DELETE FROM t WHERE id = {gone}")
+    reader.execute("COMMIT")
+    assert statement.end() is None
+    assert query(node, "SELECT count(*), min(id) FROM t") == [(ROWS - 2, 3)]
+    query(node, "ALTER GROUP 3 MERGE INTO 2")
+    wait_sparingly(lambda: not query(node, "SHOW MIGRATIONS"), WAIT_SECONDS, "emptied group")
+    query(node, "ALTER TABLE t SET (distribution = 'home')")
+    assert query(node, "SELECT count(*), min(id) FROM t") == [(ROWS - 2, 3)]

@@ -96,7 +96,7 @@ def scattered_ids(connection, table: str) -> list[int]:
     return Random(len(ids)).sample(ids, CHOSEN_ROWS)
 
 
-@pytest.mark.sample(6)
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("name", "table", "client"),
     [
@@ -116,7 +116,7 @@ def test_a_statement_on_cold_rows_disturbs_nobody(cluster, name, table, client):
     assert count == (CHOSEN_ROWS if ids else 1)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("table", TABLES)
 def test_a_large_transaction_on_cold_rows_disturbs_nobody(cluster, table):
     with connect(cluster, table, "not forwarded") as connection:

@@ -170,10 +170,10 @@ def test_killed_while_it_becomes_a_member(
     grow_again(store, rpc, stays_alone=stays_alone)
 
 
-@pytest.mark.slow
+@pytest.mark.parametrize("kill_count", [1, pytest.param(12, marks=pytest.mark.slow)])
 @pytest.mark.timeout(600)
 def test_killed_at_any_moment_of_its_first_start_as_a_member(
-    tmp_path: Path, used_store: Path
+    tmp_path: Path, used_store: Path, kill_count: int
 ) -> None:
     seed = random.randrange(1 << 32)
     print(f"seed {seed}")
@@ -183,7 +183,7 @@ def test_killed_at_any_moment_of_its_first_start_as_a_member(
     whole = member(shutil.copytree(used_store, tmp_path / "whole"), rpc).start()
     length = time.monotonic() - began
     whole.kill()
-    for number in range(12):
+    for number in range(kill_count):
         store = shutil.copytree(used_store, tmp_path / f"store{number}")
         dying = member(store, rpc)
         try:
@@ -194,7 +194,6 @@ def test_killed_at_any_moment_of_its_first_start_as_a_member(
         grow_again(store, rpc, stays_alone=chance.random() < 0.5)
 
 
-@pytest.mark.slow
 def test_after_an_attempt_that_was_given_up(tmp_path: Path, used_store: Path) -> None:
     path = shutil.copytree(used_store, tmp_path / "store")
     attempt(path)

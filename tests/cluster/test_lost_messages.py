@@ -100,7 +100,6 @@ def test_a_row_with_another_key_is_not_skipped_after_a_move(clients: list[Client
     assert a("SELECT count(*) FROM renamed") == 0
 
 
-@pytest.mark.slow
 def test_a_process_dies_just_after_its_commit(
     cluster: ClusterProcess, clients: list[Client]
 ) -> None:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.lib.cluster_process import http, query, running_cluster, wait_for
+from tests.lib.cluster_process import http, query, running_cluster, wait_sparingly
 from tests.lib.partial_failures import cut_link, heal, leads, slow_disk, stall_disk
 from tests.lib.watching import SECONDS, events, metric, shown
 
@@ -55,12 +55,14 @@ def test_all_nodes_write_while_a_link_of_the_metadata_leader_is_cut(
     leader = cluster.leader(0)
     other, third = (node for node in cluster.nodes if node is not leader)
     cut_link(cluster, leader, other, both_ways=False)
-    wait_for(lambda: len(summaries(third, "NodedbLinkBroken")) == 2, SECONDS, "alert of each end")
-    wait_for(lambda: all_are_ready(cluster), SECONDS, "readiness")
+    wait_sparingly(
+        lambda: len(summaries(third, "NodedbLinkBroken")) == 2, SECONDS, "alert of each end"
+    )
+    wait_sparingly(lambda: all_are_ready(cluster), SECONDS, "readiness")
     write_at(*cluster.nodes)
-    wait_for(lambda: events(other, "link broken"), SECONDS, "event")
+    wait_sparingly(lambda: events(other, "link broken"), SECONDS, "event")
     heal(leader)
-    wait_for(lambda: not summaries(third, "NodedbLinkBroken"), SECONDS, "direct link")
+    wait_sparingly(lambda: not summaries(third, "NodedbLinkBroken"), SECONDS, "direct link")
     write_at(*cluster.nodes)
 
 
@@ -70,7 +72,7 @@ def test_a_node_with_a_slow_disk_leads_nothing_and_serves_its_clients(
     slow = cluster.leader(0)
     slow_disk(slow, 200)
     write_at(*cluster.nodes)
-    wait_for(lambda: not leads(slow), SECONDS, "hand-over")
+    wait_sparingly(lambda: not leads(slow), SECONDS, "hand-over")
     write_at(slow, *cluster.nodes)
     (summary,) = summaries(cluster.leader(0), "NodedbDiskSlow")
     assert f"has a slow disk: {slow.store} (a flush takes" in summary
@@ -78,16 +80,15 @@ def test_a_node_with_a_slow_disk_leads_nothing_and_serves_its_clients(
     heal(slow)
 
 
-@pytest.mark.slow
 def test_the_peers_of_a_node_whose_disk_stalls_name_that_disk(cluster: ClusterProcess) -> None:
-    wait_for(lambda: not summaries(cluster.nodes[0], "NodedbDiskSlow"), SECONDS, "recovery")
+    wait_sparingly(lambda: not summaries(cluster.nodes[0], "NodedbDiskSlow"), SECONDS, "recovery")
     stalled = cluster.leader(0)
     others = [node for node in cluster.nodes if node is not stalled]
     stall_disk(stalled, 12)
     query(others[0], INSERT)
     write_at(*others)
     words = f"has a stalled disk: {stalled.store}"
-    wait_for(lambda: words in str(events(others[0], "disk slow")), SECONDS, words)
-    wait_for(lambda: words in stalled.log(), SECONDS, "its own word")
-    wait_for(lambda: not summaries(others[0], "NodedbDiskSlow"), SECONDS, "recovery")
+    wait_sparingly(lambda: words in str(events(others[0], "disk slow")), SECONDS, words)
+    wait_sparingly(lambda: words in stalled.log(), SECONDS, "its own word")
+    wait_sparingly(lambda: not summaries(others[0], "NodedbDiskSlow"), SECONDS, "recovery")
     write_at(*cluster.nodes)

@@ -22,9 +22,10 @@ import pytest
 
 from bench.tpcc import rails
 from bench.tpcc.client import Client
-from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.cluster_process import query, running_cluster, wait_sparingly
 from tests.lib.dumps import output_of
-from tests.lib.node_process import run_to_end, running
+from tests.lib.forked_commands import run_forked
+from tests.lib.node_process import running
 
 pytestmark = [
     pytest.mark.distribution("auto"),
@@ -34,7 +35,6 @@ pytestmark = [
 SIZE = 100
 """Enough for the tasks to be copied online."""
 SECONDS = 180
-THINKING_SECONDS = 0.05
 TASKS = "SELECT id, tenant_id, done, updated_at::text FROM tasks"
 UNWRITTEN = ("countries", "tenants", "users", "projects")
 SHARDED = "SELECT relname FROM pg_class WHERE reloptions::text ~ 'distribute_by'"
@@ -49,7 +49,8 @@ CHANGE = re.compile(
 class Application:
     """Has a client of each style at each node. None of them tries anything again."""
 
-    def __init__(self, nodes) -> None:
+    def __init__(self, nodes, thinking_seconds: float) -> None:
+        self._thinking_seconds = thinking_seconds
         self.writes: list[tuple[str, int]] = []
         """The acknowledged ones: an INSERT with its tenant, an UPDATE with its task."""
         self._places = list(itertools.product(nodes, rails.STYLES))
@@ -71,7 +72,7 @@ class Application:
         (node, style), chance = self._places[seed], Random(seed)
         user = rails.ROLES.get(style, "nodedb")
         with closing(Client(node.host, node.port, "nodedb", user)) as client:
-            while not self._stop.wait(THINKING_SECONDS):
+            while not self._stop.wait(self._thinking_seconds):
                 tenant, number = chance.randint(1, rails.TENANTS), chance.randrange(SIZE)
                 client.ask(f"SET app.tenant = {tenant}")
                 client.ask_all(["BEGIN"] * (is_block := chance.random() < 0.3))
@@ -92,7 +93,7 @@ class Application:
                     client.result()
             return all(now > then + 1 for now, then in zip(self._rounds, before, strict=True))
 
-        wait_for(have_all_worked, SECONDS, "a whole round of each client")
+        wait_sparingly(have_all_worked, SECONDS, "a whole round of each client")
 
 
 class Copies(NamedTuple):
@@ -114,7 +115,7 @@ def url_of(node) -> str:
 
 
 def succeeding(node, *words: str) -> str:
-    done = run_to_end([*words, "--url", url_of(node)], SECONDS)
+    done = run_forked([*words, "--url", url_of(node)], SECONDS)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -167,7 +168,7 @@ def sharding_held_at_the_tasks(nodes):
         holder.execute("BEGIN; SELECT FROM tasks LIMIT 1")
         command = subprocess.Popen([sys.executable, "-m", "nodedb", *words])
         try:
-            wait_for(lambda: query(nodes[0], COPYING) or command.poll(), SECONDS, "a copy")
+            wait_sparingly(lambda: query(nodes[0], COPYING) or command.poll(), SECONDS, "a copy")
             assert command.poll() is None
             yield command
             holder.execute("COMMIT")
@@ -184,12 +185,12 @@ def shard_under_load(nodes, application: Application, folder) -> tuple[list[Copi
     with sharding_held_at_the_tasks(nodes) as command:
         command.send_signal(signal.SIGINT)
         assert command.wait(SECONDS) == 130
-        wait_for(lambda: not query(nodes[0], COPYING), SECONDS, "the end of the copy")
+        wait_sparingly(lambda: not query(nodes[0], COPYING), SECONDS, "the end of the copy")
     backups.append(take_backup(nodes[1], application, folder / "between"))
     with ThreadPoolExecutor(1) as pool, sharding_held_at_the_tasks(nodes) as command:
         taken.append(take_copies(nodes[1], application))
         waiting = pool.submit(take_backup, nodes[2], application, folder / "after")
-        wait_for(lambda: query(nodes[0], BACKUP), SECONDS, "a backup")
+        wait_sparingly(lambda: query(nodes[0], BACKUP), SECONDS, "a backup")
     assert command.returncode == 0
     return [*taken, take_copies(nodes[2], application)], [*backups, waiting.result()]
 
@@ -199,20 +200,21 @@ def check_advice_afterwards(node) -> None:
     assert all(table["reason"].startswith("it is already") for table in report["tables"])
     updates = [each for each in report["statements"] if each["query"].startswith("UPDATE")]
     assert sorted(each["groups"] for each in updates) == ["one", "one", "one", "several"]
-    misspelled = run_to_end(["distribute", "--by", "tenant", "--apply", "--url", url_of(node)])
+    misspelled = run_forked(["distribute", "--by", "tenant", "--apply", "--url", url_of(node)])
     assert misspelled.returncode == 1
     assert 'has a column "tenant"' in misspelled.stderr
 
 
 @pytest.mark.timeout(900)
-def test_no_statement_fails_and_every_copy_is_right(tmp_path) -> None:
+@pytest.mark.parametrize("thinking_seconds", [1, pytest.param(0.05, marks=pytest.mark.slow)])
+def test_no_statement_fails_and_every_copy_is_right(tmp_path, thinking_seconds) -> None:
     with running_cluster(tmp_path, 3, "--gc-ttl-seconds", "900") as cluster:
         node = cluster.nodes[0]
         for text in (*rails.tables(is_sharded=False), *rails.rows(SIZE), *rails.policies()):
             query(node, text)
         query(node, "SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
         first, unwritten = contents(node.connect())
-        with Application(cluster.nodes).working() as application:
+        with Application(cluster.nodes, thinking_seconds).working() as application:
             taken, backups = shard_under_load(cluster.nodes, application, tmp_path)
         check_advice_afterwards(node)
         succeeding(node, "check")
