@@ -16,7 +16,7 @@ import pytest
 from psycopg.rows import dict_row
 
 from tests.doctor.practice import url
-from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_sparingly
 from tests.lib.node_process import NodeProcess, run_to_end
 from tests.lib.tampering import change_text, opened_engine, remove_text, spoil_text
 
@@ -41,7 +41,7 @@ def findings(rows: list[dict[str, Any]]) -> list[tuple[str, str, int | None]]:
 
 
 def wait_until_equal(node: NodeProcess) -> None:
-    wait_for(lambda: not findings(check(node, "REPLICAS")), 60, "equal replicas")
+    wait_sparingly(lambda: not findings(check(node, "REPLICAS")), 60, "equal replicas")
 
 
 def lead(cluster: ClusterProcess, node: NodeProcess) -> None:
@@ -52,7 +52,7 @@ def lead(cluster: ClusterProcess, node: NodeProcess) -> None:
             http(leader, "/debug/fault", {"transfer": [{"group": 1, "target": node_id}]})
         return leader is node
 
-    wait_for(leads, 60, "the chosen leader")
+    wait_sparingly(leads, 60, "the chosen leader")
 
 
 def test_the_minority_is_replaced(tmp_path: Path) -> None:
@@ -115,7 +115,7 @@ def test_the_minority_is_replaced(tmp_path: Path) -> None:
                 return query(third, comment) == [("as it should be",)] and not query(first, ALERTS)
             return False
 
-        wait_for(is_repaired, 90, "a repaired catalog")
+        wait_sparingly(is_repaired, 90, "a repaired catalog")
 
 
 def test_nothing_is_replaced_without_a_majority(tmp_path: Path) -> None:
@@ -142,7 +142,6 @@ def test_nothing_is_replaced_without_a_majority(tmp_path: Path) -> None:
         ]
 
 
-@pytest.mark.slow
 def test_a_row_that_is_damaged_everywhere_points_to_the_backup(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "1") as cluster:
         query(cluster.nodes[0], TABLE)
@@ -161,7 +160,7 @@ def query_dicts(node: NodeProcess, text: str) -> list[dict[str, Any]]:
         return connection.execute(text).fetchall()
 
 
-def busy_statements(chance: random.Random, group_count: int) -> Iterator[str]:
+def busy_statements(chance: random.Random, group_count: int, long_rows: int) -> Iterator[str]:
     """Yield statements that leave garbage, move vshards, change the catalog and commit at length."""
     for number in itertools.count():
         some, table = chance.randrange(2000), chance.choice(("hashed", "homed"))
@@ -182,15 +181,23 @@ def busy_statements(chance: random.Random, group_count: int) -> Iterator[str]:
         )
         if number % 12 == 2:
             yield "TRUNCATE long"
-            yield "INSERT INTO long SELECT generate_series(1, 40000)"
+            yield f"INSERT INTO long SELECT generate_series(1, {long_rows})"
         if group_count > 1 and number % 3 == 0:
             first, group_id = chance.randrange(900), chance.randint(1, group_count)
             yield f"ALTER CLUSTER MOVE VSHARDS {first} - {first + 100} TO GROUP {group_id}"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("group_count", [1, 3])
-def test_healthy_replicas_never_differ(tmp_path: Path, group_count: int) -> None:
+@pytest.mark.parametrize(
+    ("group_count", "statement_count", "long_rows"),
+    [
+        (1, 16, 17_000),
+        pytest.param(1, 65, 40_000, marks=pytest.mark.slow),
+        pytest.param(3, 65, 40_000, marks=pytest.mark.slow),
+    ],
+)
+def test_healthy_replicas_never_differ(
+    tmp_path: Path, group_count: int, statement_count: int, long_rows: int
+) -> None:
     seed = random.randrange(1 << 32)
     print("seed", seed)
     flags = "--num-groups", str(group_count), "--gc-ttl-seconds", "1"
@@ -210,9 +217,9 @@ def test_healthy_replicas_never_differ(tmp_path: Path, group_count: int) -> None
         is_over = threading.Event()
 
         def work(node: NodeProcess, own_seed: int) -> None:
-            statements = busy_statements(random.Random(own_seed), group_count)
+            statements = busy_statements(random.Random(own_seed), group_count, long_rows)
             done_count = 0
-            while done_count < 65:
+            while done_count < statement_count:
                 with contextlib.suppress(psycopg.OperationalError, psycopg.errors.DuplicateTable):
                     query(node, next(statements))
                     done_count += 1

@@ -167,6 +167,7 @@ def test_concurrent_read_modify_writes_lose_no_update(clients: list[Client]) -> 
     assert clients[0].execute("SELECT DISTINCT up, down FROM counter").fetchall() == [(60, -120)]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     "change",
     [
@@ -237,12 +238,15 @@ def test_a_write_outside_a_block_waits_for_a_lock(clients: list[Client]) -> None
         assert added.result() == 4
 
 
-def test_a_long_transaction_commits_away_from_the_metadata_leader(cluster: ClusterProcess) -> None:
+@pytest.mark.parametrize("count", [20_000, pytest.param(60_000, marks=pytest.mark.slow)])
+def test_a_long_transaction_commits_away_from_the_metadata_leader(
+    cluster: ClusterProcess, count: int
+) -> None:
     leader = cluster.leader()
     with connect(next(node for node in cluster.nodes if node is not leader)) as client:
-        client.execute("CREATE TABLE long (k int PRIMARY KEY)")
-        client.execute("INSERT INTO long SELECT generate_series(1, 60000)")
-    assert query(leader, "SELECT count(*) FROM long") == [(60_000,)]
+        client.execute(f"CREATE TABLE long{count} (k int PRIMARY KEY)")
+        client.execute(f"INSERT INTO long{count} SELECT generate_series(1, {count})")
+    assert query(leader, f"SELECT count(*) FROM long{count}") == [(count,)]
 
 
 def test_statements_are_done_once_and_unseen_when_a_leader_is_killed(

@@ -19,10 +19,14 @@ if TYPE_CHECKING:
     from tests.lib.node_process import NodeProcess
 
 BOUND_SECONDS = 2.0
-RUN_SECONDS = 3.0
+SECONDS = 60
 
 
-@pytest.fixture(scope="module", params=["1", "3"], ids=["one group", "three groups"])
+@pytest.fixture(
+    scope="module",
+    params=[pytest.param("1", marks=pytest.mark.slow), "3"],
+    ids=["one group", "three groups"],
+)
 def cluster(
     request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[ClusterProcess]:
@@ -113,7 +117,7 @@ def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
             while not stop.is_set():
                 connection.execute("UPDATE newest SET n = n + 1")
                 acknowledged += 1
-                time.sleep(0.001)
+                stop.wait(0.001)
 
     def read(place: int) -> None:
         with connect(readers[place]) as connection:
@@ -133,8 +137,10 @@ def test_the_newest_rows_without_the_leader(cluster: ClusterProcess) -> None:
     threads += [threading.Thread(target=read, args=(place,)) for place in range(2)]
     for thread in threads:
         thread.start()
-    time.sleep(RUN_SECONDS)
-    stop.set()
+    try:
+        wait_for(lambda: min(acknowledged, *counts) > 100, SECONDS, "writes and reads")
+    finally:
+        stop.set()
     for thread in threads:
         thread.join()
     assert not faults, faults[:5]
@@ -169,7 +175,7 @@ def test_stale_reads_are_bounded_atomic_and_in_one_order(cluster: ClusterProcess
                         [number, time.monotonic(), row],
                     )
                 written.append((time.monotonic(), number))
-                time.sleep(0.002)
+                stop.wait(0.002)
 
     def read(node: NodeProcess, level: str) -> None:
         with connect(node, level) as connection:
@@ -191,7 +197,7 @@ def test_stale_reads_are_bounded_atomic_and_in_one_order(cluster: ClusterProcess
                     due = max(n for at, n in written if at <= began - BOUND_SECONDS)
                     if state[2] < due:
                         faults.append(f"{state} although {due} was written {BOUND_SECONDS} s ago")
-                time.sleep(0.001)
+                stop.wait(0.001)
         readers_done.append(level)
 
     first, second = followers(cluster)
@@ -203,8 +209,19 @@ def test_stale_reads_are_bounded_atomic_and_in_one_order(cluster: ClusterProcess
     ]
     for thread in threads:
         thread.start()
-    time.sleep(RUN_SECONDS)  # how long they run, not a wait
-    stop.set()
+
+    def have_read_enough() -> bool:
+        """The bound says nothing until some writes are older than it."""
+        return (
+            sum(at < time.monotonic() - BOUND_SECONDS for at, _ in written) > 10
+            and len(set(states)) > 3
+            and counted(second, "nodedb_follower_reads_total") > before + 3
+        )
+
+    try:
+        wait_for(lambda: faults or have_read_enough(), SECONDS, "reads at the followers")
+    finally:
+        stop.set()
     for thread in threads:
         thread.join(30)
     assert not faults, faults[:3]

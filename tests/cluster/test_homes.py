@@ -257,7 +257,11 @@ def test_automatic_analysis_counts_the_rows_of_both_distributions(tmp_path):
         assert query(node, counted) == [(3000,), (3000,)]
 
 
-@pytest.mark.parametrize("flags", [(), ("--processes", "2")], ids=["three nodes", "two processes"])
+@pytest.mark.parametrize(
+    "flags",
+    [(), pytest.param(("--processes", "2"), marks=pytest.mark.slow)],
+    ids=["three nodes", "two processes"],
+)
 def test_a_standalone_node_keeps_its_homes_when_it_grows(tmp_path, flags):
     grown = ClusterProcess(tmp_path, 1 if flags else 3, *flags)
     first = grown.nodes[0]

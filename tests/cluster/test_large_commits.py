@@ -28,7 +28,14 @@ def cluster(tmp_path_factory):
         yield started
 
 
-@pytest.fixture(params=["home", "hash"])
+def with_tables(distribution):
+    """Run a test with tables of that distribution, and as a slow case with those of the other."""
+    (other,) = {"home", "hash"} - {distribution}
+    cases = [distribution, pytest.param(other, marks=pytest.mark.slow)]
+    return pytest.mark.parametrize("tables", cases, indirect=True)
+
+
+@pytest.fixture(autouse=True)
 def tables(request, cluster):
     clause = f"WITH (distribution = '{request.param}')"
     query(
@@ -49,7 +56,7 @@ def is_applying(cluster):
     return all(node.metric(CHUNKS_LEFT) for node in cluster.nodes)
 
 
-@pytest.mark.usefixtures("tables")
+@with_tables("home")
 def test_clients_of_the_parent_table_pass_a_load(cluster):
     others = [node.connect() for node in cluster.nodes]
     with ThreadPoolExecutor() as pool:
@@ -66,7 +73,7 @@ def test_clients_of_the_parent_table_pass_a_load(cluster):
         load.result()
 
 
-@pytest.mark.usefixtures("tables")
+@with_tables("hash")
 def test_a_cancel_ends_the_commit_before_its_decision(cluster):
     first, writer = cluster.nodes[0], cluster.nodes[1].connect()
     writer.execute("BEGIN")
@@ -86,7 +93,7 @@ def test_a_cancel_ends_the_commit_before_its_decision(cluster):
     assert query(first, "INSERT INTO big VALUES (1, 1, 1) RETURNING id") == [(1,)]
 
 
-@pytest.mark.usefixtures("tables")
+@with_tables("home")
 def test_a_decided_commit_outlives_a_leader(cluster):
     group = "SELECT coalesce(nullif(max(group_id), 0), 1) FROM nodedb_internal.table_distributions"
     victim = cluster.leader(query(cluster.nodes[0], group)[0][0])

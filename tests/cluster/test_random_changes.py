@@ -32,7 +32,7 @@ BOUNDARY = """
 VISIBLE = "SELECT txid_visible_in_snapshot(%s, %s::text::txid_snapshot)"
 
 
-@pytest.fixture(params=["standalone", "home", "hash"])
+@pytest.fixture(params=["standalone", pytest.param("home", marks=pytest.mark.slow), "hash"])
 def clients(request, tmp_path):
     """Give a connection to each node."""
     with contextlib.ExitStack() as stack:
@@ -107,7 +107,7 @@ def snapshot(connection):
 
 
 @pytest.mark.timeout(1800)
-@pytest.mark.parametrize("count", [100, pytest.param(2000, marks=pytest.mark.slow)])
+@pytest.mark.parametrize("count", [50, pytest.param(2000, marks=pytest.mark.slow)])
 def test_changes_are_decoded_as_in_postgresql(clients, count):
     print("seed", SEED)
     chance, placing, stream = random.Random(SEED), random.Random(SEED), []

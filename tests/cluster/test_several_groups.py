@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -130,13 +131,16 @@ def test_a_block_sees_what_was_committed_since(cluster: ClusterProcess) -> None:
     leader = cluster.leader()
     query(leader, "CREATE TABLE seen (id int PRIMARY KEY, n int)")
     query(leader, "INSERT INTO seen VALUES (1, 0)")
-    until = time.monotonic() + 4
-    number = 0
+    until, numbers = time.monotonic() + 4, itertools.count(1)
     with leader.connect(autocommit=False) as reader, leader.connect() as writer:
-        while time.monotonic() < until:
-            number += 1
+
+        def has_read_for_long() -> bool:
+            number = next(numbers)
             writer.execute("UPDATE seen SET n = %s WHERE id = 1", [number])
             assert reader.execute("SELECT n FROM seen").fetchone() == (number,)
+            return time.monotonic() > until
+
+        wait_for(has_read_for_long, 60, "end of the reads")
 
 
 def test_key_share_holder_sees_updates_of_other_columns(cluster: ClusterProcess) -> None:
@@ -265,8 +269,12 @@ def test_a_statement_about_one_distribution_key_asks_one_group(cluster: ClusterP
     assert asked("tenant > 3") == [3, 3, 3]
 
 
+@pytest.mark.soak
 def test_a_long_transaction_commits_whole_beside_others(cluster: ClusterProcess) -> None:
-    """More keys than a leader takes in one step, then more bytes than one entry holds."""
+    """More keys than a leader takes in one step, then more bytes than one entry holds.
+
+    ``test_large_commits.py`` has fewer keys, and ``test_a_long_copy_is_on_every_node`` the bytes.
+    """
     node, other = cluster.nodes[:2]
     query(node, "CREATE TABLE bulk (id int, t text)")
     seen: set[int] = set()

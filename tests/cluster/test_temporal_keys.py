@@ -19,6 +19,16 @@ if TYPE_CHECKING:
     from tests.cluster.test_exclusion import Connections
 
 alone, cluster, clients = test_exclusion.alone, test_exclusion.cluster, test_exclusion.clients
+pytestmark = pytest.mark.parametrize(
+    ("clients", "tables"),
+    [
+        ("alone", "home"),
+        ("cluster", "hash"),
+        pytest.param("alone", "hash", marks=pytest.mark.slow),
+        pytest.param("cluster", "home", marks=pytest.mark.slow),
+    ],
+    indirect=True,
+)
 SCHEMA = """
 CREATE TABLE rate (room int, t int4range, price int, PRIMARY KEY (room, t WITHOUT OVERLAPS))
     WITH (distribution = '{0}');
@@ -38,7 +48,7 @@ SELECT room, t FROM rate r WHERE (SELECT count(*) FROM rate WHERE room = r.room 
 """
 
 
-@pytest.fixture(autouse=True, params=["home", "hash"])
+@pytest.fixture(autouse=True)
 def tables(request: pytest.FixtureRequest, clients: Connections) -> None:
     clients[0].execute(SCHEMA.format(request.param))
 
