@@ -97,7 +97,6 @@ async def test_blocks_finish_after_the_leads_have_moved(cluster):
             await client.close()
 
 
-@pytest.mark.slow
 @simulated(start)
 async def test_a_rolling_restart_fails_no_block(cluster):
     """The same test on real nodes has to make them patient. These have the default time-outs."""
@@ -141,7 +140,6 @@ async def read_slowly_across_a_drain(cluster) -> str:
 
 
 @pytest.mark.canary
-@pytest.mark.slow
 @simulated(start)
 async def test_an_upstream_stays_until_its_answers_have_arrived(cluster):
     assert await read_slowly_across_a_drain(cluster) == "SELECT 50"
@@ -172,7 +170,6 @@ async def decommission_under_blocks(cluster, *, is_taken_back=False) -> None:
         cluster.nodes.remove(node)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("is_taken_back", [True, False])
 @simulated(start_five)
 async def test_a_decommission_waits_for_the_nodes_transactions(cluster, is_taken_back):
@@ -180,7 +177,6 @@ async def test_a_decommission_waits_for_the_nodes_transactions(cluster, is_taken
 
 
 @pytest.mark.canary
-@pytest.mark.slow
 @simulated(start_five)
 async def test_canary_a_node_is_removed_while_it_coordinates(cluster):
     with planted("removes early"), pytest.raises(AssertionError, match="left its clients"):

@@ -87,7 +87,6 @@ async def test_a_run_goes_on_at_the_former_leader(cluster, arguments, status, st
         assert await ending(other) == ({status}, steps, False)
 
 
-@pytest.mark.slow
 @simulated(start)
 async def test_other_schedules_do_not_wait_and_the_lead_may_come_back(cluster):
     async with running(cluster, "CALL work(true, 1)") as (leader, other):
@@ -108,7 +107,6 @@ async def test_drop_schedule_ends_a_run_at_the_former_leader(cluster):
         assert not await other.query(SLEEPERS)
 
 
-@pytest.mark.slow
 @simulated(start)
 async def test_a_run_begins_again_if_the_former_leader_loses_its_epoch(cluster):
     async with running(cluster, "CALL work(false, 1)") as (leader, other):
