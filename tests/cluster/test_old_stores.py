@@ -9,9 +9,10 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_sparingly
 from tests.lib.node_process import NodeFailed, NodeProcess, running
 from tests.lib.old_stores import (
+    REJOIN_SECONDS,
     copy_store,
     damage_log,
     log_batches,
@@ -52,7 +53,7 @@ def insert(node: NodeProcess, ids: Iterable[int]) -> None:
         return False
 
     for row in ids:
-        wait_for(lambda: is_inserted(row), SECONDS, f"row {row}")  # noqa: B023
+        wait_sparingly(lambda: is_inserted(row), SECONDS, f"row {row}")  # noqa: B023
 
 
 def rows(node: NodeProcess) -> list[int]:
@@ -61,7 +62,7 @@ def rows(node: NodeProcess) -> list[int]:
             return [row for (row,) in query(node, "SELECT id FROM t ORDER BY id")]
         return []
 
-    found: list[int] = wait_for(read, SECONDS, "rows")
+    found: list[int] = wait_sparingly(read, SECONDS, "rows")
     return found
 
 
@@ -70,7 +71,7 @@ def logged(node: NodeProcess) -> str:
 
 
 def wait_for_log(node: NodeProcess, words: str, count: int = 1) -> None:
-    wait_for(lambda: logged(node).count(words) >= count, SECONDS, f"line with {words!r}")
+    wait_sparingly(lambda: logged(node).count(words) >= count, SECONDS, f"line with {words!r}")
 
 
 def alerts(node: NodeProcess) -> set[str]:
@@ -103,13 +104,15 @@ def test_an_older_copy_does_not_vote_while_the_node_with_the_rows_is_down(
         status, body = http(restored, "/health/ready")
         assert status == 503
         assert any("gone back in time" in reason for reason in body["reasons"])
-        wait_for(lambda: "NodedbStoreRejoining" in alerts(behind), SECONDS, "alert")
+        wait_sparingly(lambda: "NodedbStoreRejoining" in alerts(behind), SECONDS, "alert")
         assert {row["leader_id"] or 0 for row in shown(behind, "SHOW RAFT GROUPS")} == {0}
         assert not start.done()
         with_rows.start()
     assert [rows(node) for node in cluster.nodes] == [list(range(60))] * 3
     assert {"store rejoining", "store rejoined"} <= events(behind)
-    wait_for(lambda: "NodedbStoreRejoining" not in alerts(behind), SECONDS, "end of the alert")
+    wait_sparingly(
+        lambda: "NodedbStoreRejoining" not in alerts(behind), SECONDS, "end of the alert"
+    )
     with_rows.kill()
     insert(restored, [60])  # It votes again.
 
@@ -195,7 +198,7 @@ def test_a_node_that_returns_too_late_sets_its_commits_aside(cluster: ClusterPro
     put_back(restored, copy)
     start_together(restored, other)  # Nobody here knows better.
     insert(other, [100])
-    wait_for(
+    wait_sparingly(
         lambda: all(row["leader_id"] for row in shown(restored, "SHOW RAFT GROUPS")),
         SECONDS,
         "leader of each group",
@@ -206,12 +209,11 @@ def test_a_node_that_returns_too_late_sets_its_commits_aside(cluster: ClusterPro
     assert [rows(node) for node in cluster.nodes] == [[*range(30), 100]] * 3
     (folder,) = late.store.glob("diverged-*")
     assert (folder / "data" / "data.mdb").exists()
-    wait_for(lambda: "NodedbCommitsLost" in alerts(other), SECONDS, "alert")
+    wait_sparingly(lambda: "NodedbCommitsLost" in alerts(other), SECONDS, "alert")
     shutil.rmtree(folder)
-    wait_for(lambda: "NodedbCommitsLost" not in alerts(other), SECONDS, "end of the alert")
+    wait_sparingly(lambda: "NodedbCommitsLost" not in alerts(other), SECONDS, "end of the alert")
 
 
-@pytest.mark.slow
 def test_all_stores_go_back_together_and_then_most_of_them(cluster: ClusterProcess) -> None:
     for node in cluster.nodes:
         node.kill()
@@ -240,7 +242,6 @@ def test_all_stores_go_back_together_and_then_most_of_them(cluster: ClusterProce
     assert not (restored[0].store / "accept-loss.signal").exists()
 
 
-@pytest.mark.slow
 def test_damaged_logs_are_kept_after_an_accepted_loss(cluster: ClusterProcess) -> None:
     whole, *damaged = cluster.nodes
     for node in cluster.nodes:
@@ -254,7 +255,7 @@ def test_damaged_logs_are_kept_after_an_accepted_loss(cluster: ClusterProcess) -
     insert(whole, [30])
     for node in damaged:
         assert list(node.store.glob("diverged-*/log.damaged/*.wal"))
-    wait_for(lambda: "NodedbCommitsLost" in alerts(whole), SECONDS, "alert")
+    wait_sparingly(lambda: "NodedbCommitsLost" in alerts(whole), SECONDS, "alert")
 
 
 def test_a_second_process_on_a_copy_is_refused(cluster: ClusterProcess) -> None:
@@ -272,10 +273,15 @@ def test_a_second_process_on_a_copy_is_refused(cluster: ClusterProcess) -> None:
     assert "neither votes nor serves" not in logged(original)
 
 
-@pytest.mark.slow
-def test_each_process_of_a_node_rejoins(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--processes", "2") as cluster:
+@pytest.mark.parametrize("others", ["1", pytest.param("2", marks=pytest.mark.slow)])
+def test_each_process_of_a_node_rejoins(tmp_path: Path, others: str) -> None:
+    """``others`` is the number of processes at each other node."""
+    with contextlib.closing(ClusterProcess(tmp_path, 3)) as cluster:
         healthy, node, _ = cluster.nodes
+        for each in cluster.nodes:
+            each.flags += ["--processes", "2" if each is node else others]
+        start_together(*cluster.nodes)
+        wait_sparingly(cluster.is_whole, SECONDS, "voter on every node")
         query(healthy, "CREATE TABLE t (id int PRIMARY KEY)")
         node.stop()
         copy = copy_store(node)
@@ -283,7 +289,7 @@ def test_each_process_of_a_node_rejoins(tmp_path: Path) -> None:
         insert(healthy, range(10))
         node.stop()
         put_back(node, copy)
-        node.start()
+        node.start(REJOIN_SECONDS)  # Each process starts twice.
         wait_for_log(node, REJOINED, 2)
         healthy.stop()
         insert(node, [10])
