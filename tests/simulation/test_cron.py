@@ -5,11 +5,14 @@ import pytest
 from tests.simulation.cron import HISTORY, CronWorld
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("seed", "minutes"),
-    [(1, 60), pytest.param(2, 600, marks=[pytest.mark.slow, pytest.mark.timeout(900)])],
-    ids=["one hour", "ten hours"],
+    [
+        (1, 20),
+        pytest.param(1, 60, marks=pytest.mark.slow),
+        pytest.param(2, 600, marks=[pytest.mark.slow, pytest.mark.timeout(900)]),
+    ],
+    ids=["twenty minutes", "one hour", "ten hours"],
 )
 def test_each_minute_takes_effect_once(seed: int, minutes: int) -> None:
     world = CronWorld(seed).run_for(minutes)
@@ -19,7 +22,7 @@ def test_each_minute_takes_effect_once(seed: int, minutes: int) -> None:
     assert history == [("succeeded",)] * HISTORY
 
 
-@pytest.mark.slow
-def test_a_seed_repeats_itself() -> None:
-    first, second = (CronWorld(3).run_for(5) for _ in range(2))
+@pytest.mark.parametrize("minutes", [2, pytest.param(5, marks=pytest.mark.slow)])
+def test_a_seed_repeats_itself(minutes: int) -> None:
+    first, second = (CronWorld(3).run_for(minutes) for _ in range(2))
     assert (first.time.event_count, first.losses) == (second.time.event_count, second.losses)

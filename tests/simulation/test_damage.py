@@ -16,8 +16,9 @@ def test_no_checker_fires(seed: int) -> None:
     assert set(world.faults.struck) & set(KINDS)
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_no_checker_fires_in_many_runs() -> None:
+    """``test_no_checker_fires`` is one such run."""
     struck: Counter[str] = Counter()
     for seed in range(10_001, 10_061):
         struck.update(DamagedWorld(seed).run().faults.struck)

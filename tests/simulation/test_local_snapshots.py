@@ -67,7 +67,6 @@ class LateTimestampsWorld(BriefHomesWorld):
             return super().run()
 
 
-@pytest.mark.slow
 def test_no_checker_fires_while_timestamps_are_late() -> None:
     LateTimestampsWorld(1).run()
 

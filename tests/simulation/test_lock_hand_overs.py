@@ -445,7 +445,7 @@ class HandingWorld(DistributedWorld):
             node.run(partial(node.placing.transfer, group_id, successor))()
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", range(1, 7))
 def test_no_checker_fires(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     if seed % 2:

@@ -22,16 +22,11 @@ def test_no_checker_fires(seed: int) -> None:
     if seed == 1:
         taken |= {"late unlock", "children found"}
     assert taken <= (+world.paths).keys()
+    if seed in (1, 2):
+        assert sum(group != FIRST_DATA_GROUP for group in world.cluster.vshard_groups()) > 100
 
 
 def test_a_lone_member_commits_in_several_groups_by_one_step() -> None:
     world = LoneWorld(1)
     world.run()
     assert world.paths["one step in several groups"] > 10
-
-
-@pytest.mark.slow
-def test_vshards_do_move() -> None:
-    world = DistributedWorld(2)
-    world.run()
-    assert sum(group_id != FIRST_DATA_GROUP for group_id in world.cluster.vshard_groups()) > 100

@@ -24,7 +24,7 @@ def test_no_checker_fires(seed: int) -> None:
     check(seed)
 
 
-@pytest.mark.slow
+@pytest.mark.thorough
 def test_one_seed_is_one_run() -> None:
     first, second = World(4).run(), World(4).run()
     assert first.log == second.log
@@ -34,9 +34,10 @@ def test_one_seed_is_one_run() -> None:
     assert World(5).run().log != first.log
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(1800)
 def test_no_checker_fires_in_many_runs() -> None:
+    """``test_no_checker_fires`` is one such run."""
     worlds = [check(seed) for seed in range(10_001, 10_201)]
     # All that can happen did: also what is rare in a single run.
     answers = sum((world.answers for world in worlds), worlds[0].answers.__class__())

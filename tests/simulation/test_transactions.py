@@ -48,9 +48,10 @@ def test_one_seed_is_one_run() -> None:
     assert first.outcomes == second.outcomes
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(1800)
 def test_no_checker_fires_in_many_runs() -> None:
+    """``test_no_checker_fires`` is one such run."""
     answers: Counter[str] = Counter()
     installed = 0
     for seed in range(10_001, 10_171):

@@ -246,7 +246,6 @@ async def lose_upstream_amid_answers(cluster) -> list:
 
 
 @pytest.mark.canary
-@pytest.mark.slow
 @simulated(start)
 async def test_an_answer_goes_on_only_if_its_beginning_is_still_the_same(cluster):
     assert await lose_upstream_amid_answers(cluster) == [(0, 0), (0, 0), "40001"]

@@ -31,7 +31,6 @@ def test_the_first_sweep_after_a_restart_gives_the_space_back():
 
 
 @pytest.mark.canary
-@pytest.mark.slow
 def test_the_check_fails_without_the_sweep():
     with pytest.raises(SimulationFailed, match=r"versions of dropped tables stay.*'rows': 20"):
         simulate(truncate_and_restart, False)

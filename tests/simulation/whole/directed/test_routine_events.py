@@ -107,7 +107,6 @@ async def lose_the_first_volume(world) -> None:
     assert await second.query("SELECT name FROM [SHOW ALERTS]") == []
 
 
-@pytest.mark.slow
 def test_lost_volumes_are_replaced_and_the_first_seed_founds_no_cluster() -> None:
     simulate(lose_the_first_volume, seed=SEED)
 
@@ -134,7 +133,6 @@ async def return_amid_the_replacement(world) -> None:
     assert len(await in_state(first, "active")) == 3
 
 
-@pytest.mark.slow
 def test_a_volume_that_returns_amid_its_replacement_joins_anew() -> None:
     simulate(return_amid_the_replacement, seed=SEED)
 
@@ -177,7 +175,6 @@ async def lose_a_majority(world, group_id: int, is_canary: bool) -> None:
     assert await lost.query("SELECT count(*) FROM t") == [(ROWS,)]
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("group_id", [1, 2])
 def test_a_group_without_a_majority_keeps_its_member_and_only_group_1_stops_all(
     group_id: int,
@@ -186,7 +183,6 @@ def test_a_group_without_a_majority_keeps_its_member_and_only_group_1_stops_all(
 
 
 @pytest.mark.canary
-@pytest.mark.slow
 def test_canary_that_replaces_a_member_which_is_needed(tmp_path) -> None:
     with pytest.raises(SimulationFailed, match="no 'has no majority without it'"):
         simulate(lose_a_majority, 2, True, seed=SEED, keep=tmp_path / "run")
@@ -234,7 +230,6 @@ async def shrink_and_grow(world) -> None:
     assert done == (0, f"node {leaving} is decommissioned\n")
 
 
-@pytest.mark.slow
 def test_a_cluster_shrinks_through_a_leaving_node_and_grows_on_the_old_volumes() -> None:
     simulate(shrink_and_grow, seed=SEED)
 
@@ -270,7 +265,6 @@ def test_a_former_store_is_kept_and_pins_its_successor() -> None:
 
 
 @pytest.mark.canary
-@pytest.mark.slow
 def test_canary_that_forgets_the_former_cluster(tmp_path) -> None:
     with pytest.raises(SimulationFailed, match="founded a second cluster"):
         simulate(return_to_no_cluster, True, seed=SEED, keep=tmp_path / "run")
@@ -292,7 +286,6 @@ async def move_to_another_address(world) -> None:
     await first.query("INSERT INTO t VALUES (0)")
 
 
-@pytest.mark.slow
 def test_a_node_at_a_new_address_does_not_wait_for_dns() -> None:
     simulate(move_to_another_address, seed=SEED)
 
@@ -308,6 +301,5 @@ async def add_a_third_node(world) -> None:
     await until(alerts_are, 30, "end of the alert")
 
 
-@pytest.mark.slow
 def test_two_nodes_start_and_raise_an_alert() -> None:
     simulate(add_a_third_node, seed=SEED)

@@ -59,7 +59,6 @@ async def test_the_rebalancer_withdraws_a_stuck_move_and_does_not_repeat_it(clus
         await worker.close()
 
 
-@pytest.mark.slow
 @simulated(start)
 async def test_the_next_leader_withdraws_a_split_but_no_named_move(cluster):
     db = await fills.with_table(cluster)

@@ -234,8 +234,8 @@ async def test_an_older_snapshot_reads_by_the_former_layout(cluster):
 
 
 @pytest.mark.canary
-@pytest.mark.slow
-@pytest.mark.parametrize("when", ["before", "amid", "after"])
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("when", ["amid", "before", "after"])
 @simulated(start)
 async def test_a_restore_goes_past_a_change(cluster, when):
     async def shard(db, archive):
@@ -257,7 +257,7 @@ async def test_a_restore_goes_past_a_change(cluster, when):
             assert await restored_past(cluster, shard) == ROWS
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "keys",
     [

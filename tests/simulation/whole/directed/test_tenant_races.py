@@ -55,7 +55,6 @@ async def test_a_standalone_writer_leaves_its_place_free_too(cluster, text, expe
     await take_the_place_of_a_waiter(cluster, text, expected)
 
 
-@pytest.mark.slow
 @simulated(standalone)
 async def test_a_writer_with_spilled_locks_leaves_its_place_free(cluster):
     db, (node,) = await with_rows(cluster, 1), cluster.nodes
