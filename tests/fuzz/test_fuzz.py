@@ -1,8 +1,9 @@
-"""The three generators, for seconds, and for half an hour under ``slow``.
+"""The three generators, for a fixed number of cases, and for half an hour in the soaks.
 
 A failure names its seed and case.
 """
 
+import math
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -22,9 +23,8 @@ from tests.lib.forced_plans import FORCES, flags, program
 from tests.lib.node_process import NodeProcess, running
 
 SEED = int(os.environ.get("NODEDB_FUZZ_SEED", "1"))
-SHORT_SECONDS = 3.0
 LONG_SECONDS = 600.0
-# The long runs are cut into ranges of about a minute, which CI deals into different shares.
+# The long runs are cut into ranges of about a minute.
 RANGE_SECONDS_MAX = LONG_SECONDS / 3
 BYTES_CASE_COUNT = 200_000
 BYTES_RANGE_CASES = 20_000
@@ -47,32 +47,32 @@ def target(node: NodeProcess) -> Target:
 
 
 def test_decoders() -> None:
-    assert run_decoders(SEED, Limits(seconds=SHORT_SECONDS, count=10_000)) > 100
+    assert run_decoders(SEED, Limits(seconds=math.inf, count=3000)) == 3000
 
 
 def test_bytes(target: Target) -> None:
-    assert run_bytes(target, SEED, Limits(seconds=SHORT_SECONDS, count=2000)) > 10
+    assert run_bytes(target, SEED, Limits(seconds=math.inf, count=400)) == 400
     target.check()
 
 
 def test_messages(target: Target) -> None:
-    assert run_messages(target, SEED, Limits(seconds=SHORT_SECONDS, count=1000)) > 10
+    assert run_messages(target, SEED, Limits(seconds=math.inf, count=300)) == 300
     target.check()
 
 
 def test_sql(node: NodeProcess, tmp_path: Path) -> None:
-    compare(node, tmp_path, Limits(seconds=2 * SHORT_SECONDS, count=300))
+    compare(node, tmp_path, Limits(seconds=math.inf, count=100))
 
 
-@pytest.mark.slow
-def test_compiled_plans_answer_as_operators_do(tmp_path: Path) -> None:
+@pytest.mark.parametrize("count", [50, pytest.param(300, marks=pytest.mark.slow)])
+def test_compiled_plans_answer_as_operators_do(tmp_path: Path, count: int) -> None:
     with running(tmp_path / "store", "--set", "autovacuum=off") as node:
-        assert list(differences(node, SEED, range(300))) == []
+        assert list(differences(node, SEED, range(count))) == []
 
 
 def test_sql_with_next_to_no_memory(tmp_path: Path) -> None:
     with running(tmp_path / "store", program=program("spill")) as node:
-        compare(node, tmp_path, Limits(seconds=2 * SHORT_SECONDS, count=300), "spill")
+        compare(node, tmp_path, Limits(seconds=math.inf, count=100), "spill")
 
 
 @pytest.mark.skipif(bool(why_no_postgres()), reason=why_no_postgres())
@@ -116,35 +116,39 @@ def test_an_error_that_depends_on_the_order_of_rows_is_left_open(node: NodeProce
             assert both.is_open(case, expected) == is_open
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(LONG_SECONDS * 2)
 @pytest.mark.parametrize("first", range(0, BYTES_CASE_COUNT, BYTES_RANGE_CASES))
 def test_bytes_for_long(target: Target, first: int) -> None:
+    """``test_bytes`` is the short form."""
     limits = Limits(seconds=RANGE_SECONDS_MAX, count=BYTES_RANGE_CASES, first=first)
     run_bytes(target, SEED, limits)
     target.check()
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(LONG_SECONDS * 2)
 @pytest.mark.parametrize("first", range(0, MESSAGES_CASE_COUNT, MESSAGES_RANGE_CASES))
 def test_messages_for_long(target: Target, first: int) -> None:
+    """``test_messages`` is the short form."""
     limits = Limits(seconds=RANGE_SECONDS_MAX, count=MESSAGES_RANGE_CASES, first=first)
     run_messages(target, SEED, limits)
     target.check()
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(LONG_SECONDS * 2)
 @pytest.mark.parametrize("first", range(0, SQL_CASE_COUNT, SQL_RANGE_CASES))
 def test_sql_for_long(node: NodeProcess, tmp_path: Path, first: int) -> None:
+    """``test_sql`` is the short form."""
     compare(node, tmp_path, Limits(seconds=RANGE_SECONDS_MAX, count=SQL_RANGE_CASES, first=first))
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(LONG_SECONDS * 2)
 @pytest.mark.parametrize("force", FORCES)
 def test_sql_by_forced_plans_for_long(tmp_path: Path, force: str) -> None:
+    """``test_sql_with_next_to_no_memory`` is the short form."""
     with running(tmp_path / "store", *flags(force), program=program(force)) as node:
         compare(node, tmp_path, Limits(seconds=LONG_SECONDS / len(FORCES)), force)
 
