@@ -173,8 +173,7 @@ def test_a_decommissioned_node_can_idle_until_it_is_stopped(tmp_path: Path) -> N
     assert node.returncode == 0
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("processes", ["1", "2"])
+@pytest.mark.parametrize("processes", ["1", pytest.param("2", marks=pytest.mark.slow)])
 def test_a_node_that_was_decommissioned_while_down_stays_down(
     tmp_path: Path, processes: str
 ) -> None:

@@ -8,8 +8,6 @@ import pytest
 from tests.lib.cluster_process import ClusterProcess, http, query, wait_for
 from tests.lib.node_process import running
 
-pytestmark = pytest.mark.slow
-
 
 @pytest.fixture(autouse=True)
 def _with_ipv6(monkeypatch: pytest.MonkeyPatch) -> None:

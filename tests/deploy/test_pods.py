@@ -143,7 +143,6 @@ def test_the_recipe_gives_certificates_that_peers_and_clients_accept(tmp_path: P
     assert "Hostname mismatch" in refusal_by_peers(credentials, "nodedb-64.nodedb:9400")
 
 
-@pytest.mark.slow
 def test_the_manual_s_commands_make_and_renew_the_secret(tmp_path: Path) -> None:
     """With a kubectl that only notes what it is given: no cluster is asked."""
     (tmp_path / "deploy").symlink_to(ROOT / "deploy")
@@ -192,7 +191,6 @@ def test_a_pod_takes_over_a_renewed_secret(tmp_path: Path, processes: int) -> No
         node.kill()
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_a_cluster_under_load_follows_its_secret(tmp_path: Path) -> None:
     """Renewed, with new keys, and with a certificate that peers would refuse."""
@@ -265,7 +263,6 @@ def test_a_cluster_under_load_follows_its_secret(tmp_path: Path) -> None:
         cluster.close()
 
 
-@pytest.mark.slow
 def test_a_service_keeps_a_node_that_answers_eventual_reads_without_a_quorum(
     tmp_path: Path,
 ) -> None:

@@ -80,8 +80,7 @@ def test_install_makes_account_unit_and_settings_and_keeps_changed_ones(tmp_path
     assert settings.read_text() == "# mine\n"
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("processes", [1, 2])
+@pytest.mark.parametrize("processes", [1, pytest.param(2, marks=pytest.mark.slow)])
 def test_a_node_tells_when_it_serves_reloads_and_drains(store: Path, processes: int) -> None:
     settings = store.with_name("nodedb.toml")
     settings.write_text(f"processes = {processes}\n")
@@ -124,7 +123,6 @@ def allowed_calls(word: str) -> set[str]:
     return set().union(*map(allowed_calls, members))
 
 
-@pytest.mark.slow
 def test_the_filters_let_through_what_a_node_and_its_workers_call(store: Path) -> None:
     need("strace")
     allowed = set().union(*map(allowed_calls, UNIT["SystemCallFilter"].split()))
