@@ -12,7 +12,6 @@ from tests.simulation.row_locks import LockingWorld
 from tests.simulation.virtual_time import VirtualTime
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "seeds", [[*range(8), 626], pytest.param(range(8, 100), marks=pytest.mark.slow)]
 )
@@ -21,8 +20,9 @@ def test_no_checker_fires(seeds: Iterable[int]) -> None:
     assert {"ok", "40001", "40P01", "55P03", "57014"} <= outcomes.keys()
 
 
-@pytest.mark.slow
-def test_no_checker_fires_where_all_locks_spill(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.sample(2)
+@pytest.mark.parametrize("seed", range(8))
+def test_no_checker_fires_where_all_locks_spill(seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in (
         "kv.leader.lock_grants.BATCH_KEYS_MIN",
         "kv.locks.table.BULK_KEYS",
@@ -32,7 +32,7 @@ def test_no_checker_fires_where_all_locks_spill(monkeypatch: pytest.MonkeyPatch)
         "txn.participants.UNLOCKED_AT_ONCE",
     ):
         monkeypatch.setattr(f"nodedb.{name}", 1)
-    assert all(LockingWorld(seed).run().outcomes["ok"] for seed in range(8))
+    assert LockingWorld(seed).run().outcomes["ok"]
 
 
 @pytest.mark.parametrize("second", ROW_MODES)

@@ -6,15 +6,14 @@ import pytest
 from cluster import features
 from tests.fault.test_cluster_change import READY_SECONDS, is_ready
 from tests.lib.cluster_process import query, running_cluster, wait_for
-from tests.lib.releases import unpack
 from tests.lib.upgrading import upgrade
 
 SHOW = "SELECT ctid::text FROM t WHERE id = 9"
 PURGE = "DELETE FROM t WHERE ctid IN (SELECT ctid FROM t WHERE id < 9 LIMIT 1) RETURNING 1"
 
 
-def test_a_ctid_finds_its_row_or_fails_throughout_an_upgrade(tmp_path):
-    with running_cluster(tmp_path, 3, environment=unpack("8d9495ce", tmp_path / "old")) as cluster:
+def test_a_ctid_finds_its_row_or_fails_throughout_an_upgrade(tmp_path, release):
+    with running_cluster(tmp_path, 3, environment=release("8d9495ce")) as cluster:
         query(cluster.nodes[0], "CREATE TABLE t (id int PRIMARY KEY)")
         query(cluster.nodes[0], "INSERT INTO t SELECT generate_series(1, 9)")
         ((old,),) = query(cluster.nodes[0], SHOW)

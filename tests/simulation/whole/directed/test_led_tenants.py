@@ -121,12 +121,12 @@ async def test_answers_are_those_of_a_home(tenants, setup):
     await compare(tenants, (tenants.near, tenants.far), setup, texts)
 
 
-@pytest.mark.slow
+@pytest.mark.parametrize("count", [30, pytest.param(300, marks=pytest.mark.slow)])
 @simulated(start)
-async def test_random_queries_are_answered_as_at_home(tenants):
+async def test_random_queries_are_answered_as_at_home(tenants, count):
     rng = Random(tenants.cluster.world.seed)
     for plans in ("never", "always"):
-        texts = [random_query(rng) for _ in range(300)]
+        texts = [random_query(rng) for _ in range(count)]
         await compare(tenants, [tenants.near], f"SET nodedb.compiled_plans = {plans}", texts)
 
 

@@ -144,7 +144,7 @@ BUSY = {
 }
 
 
-@pytest.mark.slow
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("kind", BUSY)
 @simulated(with_tables)
 async def test_work_in_flight_succeeds_once(cluster, kind):
