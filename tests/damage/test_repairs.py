@@ -13,7 +13,8 @@ import pytest
 
 from nodedb.kv.replication.withdrawal import Withdrawal, store_withdrawal
 from nodedb.storage.lmdb_engine import LmdbEngine
-from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.fault.pacing import poll
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster
 from tests.lib.damaged_files import PAGE_BYTES, data_file, make_lead, takes_lead
 from tests.lib.flipped_bits import flip_in_store
 from tests.lib.node_process import NodeFailed, NodeProcess, running
@@ -55,7 +56,7 @@ def fill(nodes: list[NodeProcess], *tables: str, options: str = "") -> None:
         return all(note(tables[-1], key).encode() in data for key in range(ROWS))
 
     for node in nodes:
-        wait_for(partial(is_stored, node), SECONDS, "commit of the engine")
+        poll(partial(is_stored, node), SECONDS, "commit of the engine")
 
 
 def damage(node: NodeProcess, table: str, key: int) -> None:
@@ -71,7 +72,7 @@ def settle(cluster: ClusterProcess) -> None:
         is_whole = not any(node.metric("nodedb_replicas_withdrawn") for node in cluster.nodes)
         return is_whole and takes_lead(cluster, cluster.nodes[0])
 
-    wait_for(is_settled, SECONDS, "end of the repairs")
+    poll(is_settled, SECONDS, "end of the repairs")
 
 
 def assert_whole(node: NodeProcess, table: str) -> None:
@@ -102,9 +103,7 @@ def test_a_damaged_leader_is_mended_and_no_client_notices(
             assert found == [(note(name, 7),)]
             settle(cluster)
             assert_whole(leader, name)
-            wait_for(
-                lambda n=before: repair_count(leader, "mended", "replaced") > n, SECONDS, "repair"
-            )
+            poll(lambda n=before: repair_count(leader, "mended", "replaced") > n, SECONDS, "repair")
     kinds = {kind for (kind,) in query(leader, "SELECT kind FROM nodedb_internal.events")}
     assert {"replica damaged", "replica repaired"} <= kinds
 
@@ -206,7 +205,7 @@ def test_a_lost_row_is_deleted_by_its_key(
                 connection.execute(f"{delete} RETURNING note", [key])
             assert connection.execute(delete, [key]).rowcount == 1
             for other, level in ((key + 3, "READ COMMITTED"), (key + 6, "SERIALIZABLE")):
-                wait_for(partial(replace_row, connection, other, level), SECONDS, "commit")
+                poll(partial(replace_row, connection, other, level), SECONDS, "commit")
     settle(cluster)
     for node in cluster.nodes:
         found = query(node, f"SELECT id, note FROM {table} ORDER BY id")
@@ -230,7 +229,7 @@ def test_a_lost_row_stays_while_a_slot_needs_it(cluster: ClusterProcess) -> None
 
     assert not is_deleted()
     query(first, "SELECT pg_drop_replication_slot('needs')")
-    wait_for(is_deleted, SECONDS, "deletion")
+    poll(is_deleted, SECONDS, "deletion")
     query(first, "DROP TABLE slotted")
 
 
@@ -259,10 +258,10 @@ def test_a_member_rebuilds_a_damaged_data_file(cluster: ClusterProcess) -> None:
         text = node.log_path.read_text()
         return "ready: node" in text[len(before) :].partition("rebuilds its replicas")[2]
 
-    wait_for(has_rebuilt, SECONDS, "new data file")
+    poll(has_rebuilt, SECONDS, "new data file")
     settle(cluster)
     assert_whole(node, "paged")
-    wait_for(lambda: not (node.store / "data.damaged").exists(), SECONDS, "removal of the old file")
+    poll(lambda: not (node.store / "data.damaged").exists(), SECONDS, "removal of the old file")
 
 
 def test_a_replacement_goes_on_after_a_restart(cluster: ClusterProcess) -> None:
@@ -278,7 +277,7 @@ def test_a_replacement_goes_on_after_a_restart(cluster: ClusterProcess) -> None:
     node.start()
     settle(cluster)
     assert_whole(node, "marked")
-    wait_for(lambda: repair_count(node, "replaced") == 2, SECONDS, "count of both repairs")
+    poll(lambda: repair_count(node, "replaced") == 2, SECONDS, "count of both repairs")
 
 
 def test_a_standalone_node_refuses_a_damaged_data_file(tmp_path: Path) -> None:

@@ -21,7 +21,8 @@ import psycopg
 
 from nodedb.cli.free_ports import free_ports
 from nodedb.session.plans.process_ids import node_of
-from tests.lib.cluster_process import ClusterProcess, wait_for
+from tests.fault.pacing import poll
+from tests.lib.cluster_process import ClusterProcess
 
 WAIT_SECONDS = 180
 WRITERS = 3
@@ -73,7 +74,7 @@ class Site:
             with contextlib.suppress(psycopg.OperationalError):
                 return self.run(text)
 
-        return wait_for(attempt, WAIT_SECONDS, f"rows of {text}")
+        return poll(attempt, WAIT_SECONDS, f"rows of {text}")
 
     def node_of(self, process_query):
         return self.cluster.nodes[self.node_ids.index(node_of(self.rows(process_query)[0][0]))]
@@ -82,7 +83,7 @@ class Site:
     def running(self):
         try:
             self.cluster.start()
-            wait_for(self.cluster.is_whole, WAIT_SECONDS, "voter on every node")
+            poll(self.cluster.is_whole, WAIT_SECONDS, "voter on every node")
             self.node_ids = self.cluster.node_ids()
             self.run(TABLES)
             yield self
@@ -108,8 +109,9 @@ def transfer(connection, writer, chance):
 
 
 class StandbyRun:
-    def __init__(self, primary, standby, seed):
+    def __init__(self, primary, standby, seed, pause_seconds):
         self.primary, self.standby, self.seed = primary, standby, seed
+        self.pause_seconds = pause_seconds
         self.chance = random.Random(seed)
         self.acknowledged = [0] * WRITERS
         self.applied = 0
@@ -157,11 +159,14 @@ class StandbyRun:
                 contextlib.suppress(psycopg.OperationalError),
                 self.primary.connect(chance) as connection,
             ):
-                while not self._stop.is_set() and sum(self.acknowledged) < self.applied + AHEAD_MAX:
+                while (
+                    not self._stop.wait(self.pause_seconds)
+                    and sum(self.acknowledged) < self.applied + AHEAD_MAX
+                ):
                     self.acknowledged[writer] = transfer(connection, writer, chance)
 
     def _subscribe(self):
-        wait_for(lambda: sum(self.acknowledged) > 20, WAIT_SECONDS, "rows to copy")
+        poll(lambda: sum(self.acknowledged) > 20, WAIT_SECONDS, "rows to copy")
         dsn = self.primary.cluster.dsn()
         self.standby.run(f"CREATE SUBSCRIPTION standby CONNECTION '{dsn}' PUBLICATION everything")
         _, copying = self._victim("worker")
@@ -196,8 +201,9 @@ class StandbyRun:
         print(f"{fault} {role}: {self.applied} transactions applied", flush=True)
 
     def _wait_for_progress(self):
-        wanted = sum(self.acknowledged) + self.chance.randrange(20, 100)
-        wait_for(lambda: self._check() >= wanted, WAIT_SECONDS, "progress of the standby")
+        more = 5 if self.pause_seconds else self.chance.randrange(20, 100)
+        wanted = sum(self.acknowledged) + more
+        poll(lambda: self._check() >= wanted, WAIT_SECONDS, "progress of the standby")
 
     def _check(self):
         """Check one snapshot of the standby, and return how many transactions it has."""
@@ -209,13 +215,14 @@ class StandbyRun:
         return count
 
 
-def run(directory, seconds, seed):
+def run(directory, seconds, seed, pause_seconds=0.0):
+    """Return the counts of faults and checks. Each writer pauses so long between transactions."""
     print("seed", seed, flush=True)
     with (
         Site(directory / "primary").running() as primary,
         Site(directory / "standby").running() as standby,
     ):
-        trial = StandbyRun(primary, standby, seed)
+        trial = StandbyRun(primary, standby, seed, pause_seconds)
         trial.follow(seconds)
         trial.take_over()
     print(f"{trial.applied} transactions, equal rows, taken over; {dict(trial.counts)}")

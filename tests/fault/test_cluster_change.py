@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
+from tests.fault.pacing import PacedLoad, poll
 from tests.fault.test_cluster_kill import check
 from tests.lib.cluster_load import Load
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
@@ -21,29 +22,30 @@ if TYPE_CHECKING:
 
     from tests.lib.node_process import NodeProcess
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
-ROUNDS = 3
+pytestmark = pytest.mark.timeout(600)
 STEADY_WRITES = 50
 READY_SECONDS = 60
-data_groups = pytest.mark.parametrize(
-    "flags",
-    [(), ("--num-groups", "1"), ("--num-groups", "3")],
-    ids=["default", "one group", "three groups"],
-)
+SHAPES = {"default": (), "one group": ("--num-groups", "1"), "three groups": ("--num-groups", "3")}
 
 
-def begin(cluster: ClusterProcess) -> Load:
+def begin(cluster: ClusterProcess, kind: type[Load] = Load) -> Load:
     """Start a load and wait until it runs."""
     query(cluster.nodes[0], "CREATE TABLE load (id int PRIMARY KEY, n int)")
-    load = Load(cluster).start()
+    load = kind(cluster).start()
     go_on(load)
     return load
 
 
 def go_on(load: Load) -> None:
-    """Wait until clients have written for a while since."""
+    """Wait until clients have written for a while since. They are at full speed afterwards."""
     before = len(load.acknowledged)
-    wait_for(lambda: len(load.acknowledged) > before + STEADY_WRITES, 60, "writes going on")
+
+    def has_written() -> bool:
+        if isinstance(load, PacedLoad):
+            load.pace.hurry()
+        return len(load.acknowledged) > before + STEADY_WRITES
+
+    wait_for(has_written, 60, "writes going on")
 
 
 def is_ready(node: NodeProcess) -> bool:
@@ -59,13 +61,19 @@ def describe(load: Load, began: float) -> None:
     )
 
 
-@data_groups
-def test_a_rolling_restart(tmp_path: Path, flags: tuple[str, ...]) -> None:
-    with running_cluster(tmp_path, 3, *flags) as cluster:
-        load = begin(cluster)
+@pytest.mark.parametrize(
+    ("shape", "rounds", "kind"),
+    [
+        ("default", 1, PacedLoad),
+        *(pytest.param(shape, 3, Load, marks=pytest.mark.slow) for shape in SHAPES),
+    ],
+)
+def test_a_rolling_restart(tmp_path: Path, shape: str, rounds: int, kind: type[Load]) -> None:
+    with running_cluster(tmp_path, 3, *SHAPES[shape]) as cluster:
+        load = begin(cluster, kind)
         began = time.monotonic()
         try:
-            for node in cluster.nodes * ROUNDS:
+            for node in cluster.nodes * rounds:
                 assert node.stop() == 0
                 node.start()
                 wait_for(lambda node=node: is_ready(node), READY_SECONDS, "a ready node")
@@ -76,11 +84,17 @@ def test_a_rolling_restart(tmp_path: Path, flags: tuple[str, ...]) -> None:
         check(cluster, load)
 
 
-@data_groups
-def test_one_node_becomes_three(tmp_path: Path, flags: tuple[str, ...]) -> None:
+@pytest.mark.parametrize(
+    ("shape", "kind"),
+    [
+        ("default", PacedLoad),
+        *(pytest.param(shape, Load, marks=pytest.mark.slow) for shape in SHAPES),
+    ],
+)
+def test_one_node_becomes_three(tmp_path: Path, shape: str, kind: type[Load]) -> None:
     """And then the first one can be lost."""
-    with running_cluster(tmp_path, 1, *flags) as cluster:
-        load = begin(cluster)
+    with running_cluster(tmp_path, 1, *SHAPES[shape]) as cluster:
+        load = begin(cluster, kind)
         began = time.monotonic()
         try:
             for place in (1, 2):
@@ -88,7 +102,7 @@ def test_one_node_becomes_three(tmp_path: Path, flags: tuple[str, ...]) -> None:
                 node.start()
                 cluster.nodes.append(node)
                 go_on(load)
-            wait_for(cluster.is_whole, READY_SECONDS, "voter on every node")
+            poll(cluster.is_whole, READY_SECONDS, "voter on every node")
             assert set(load.errors) <= {"40001"}, load.errors
             cluster.nodes[0].kill()
             go_on(load)

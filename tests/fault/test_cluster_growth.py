@@ -17,7 +17,8 @@ import psycopg
 import pytest
 
 from nodedb.cli.free_ports import free_ports
-from tests.lib.cluster_process import ClusterProcess, query, wait_for
+from tests.fault.pacing import poll
+from tests.lib.cluster_process import ClusterProcess, query
 from tests.lib.node_process import NODEDB, run_to_end
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
 
     from tests.lib.node_process import NodeProcess
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 NODES_MAX = 6
 GROUPS = ("--num-groups", "3")
 STEP_SECONDS = 60.0
@@ -82,19 +83,19 @@ class Growing:
         )
 
     def settle(self, members: set[int], what: str, began: float) -> None:
-        wait_for(lambda: self.is_settled(members), STEP_SECONDS, f"settled cluster: {what}")
+        poll(lambda: self.is_settled(members), STEP_SECONDS, f"settled cluster: {what}")
         print(f"{what}: {time.monotonic() - began:.1f} s")
 
 
 @contextlib.contextmanager
-def moving_money(growing: Growing) -> Iterator[dict[str, Any]]:
+def moving_money(growing: Growing, *flags: str) -> Iterator[dict[str, Any]]:
     """Run the bank while a block lasts; its summary is in the dict afterwards."""
     made = run_to_end(["workload", "init", "bank", "--url", growing.url], 60)
     assert made.returncode == 0, made.stderr
     command = [NODEDB, "workload", "run", "bank", "--url", growing.url, "--format", "json"]
     summary: dict[str, Any] = {}
     with subprocess.Popen(
-        [*command, "--duration", "800"], stdout=subprocess.PIPE, text=True
+        [*command, *flags, "--duration", "800"], stdout=subprocess.PIPE, text=True
     ) as process:
         try:
             yield summary
@@ -104,13 +105,22 @@ def moving_money(growing: Growing) -> Iterator[dict[str, Any]]:
     summary.update(json.loads(output.splitlines()[-1]))
 
 
-def test_three_nodes_become_five_and_three_again_and_replace_one(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("flags", "transactions_min"),
+    [
+        pytest.param(("--rate", "10", "--concurrency", "6"), 100, id="paced"),
+        pytest.param((), 1000, id="full speed", marks=pytest.mark.slow),
+    ],
+)
+def test_three_nodes_become_five_and_three_again_and_replace_one(
+    tmp_path: Path, flags: tuple[str, ...], transactions_min: int
+) -> None:
     growing = Growing(tmp_path)
     cluster = growing.cluster
     try:
         cluster.start()
-        wait_for(cluster.is_whole, 60, "voter on every node")
-        with moving_money(growing) as summary:
+        poll(cluster.is_whole, 60, "voter on every node")
+        with moving_money(growing, *flags) as summary:
             began = time.monotonic()
             growing.settle({1, 2, 3}, "three nodes", began)
             for count in (4, 5):
@@ -134,7 +144,7 @@ def test_three_nodes_become_five_and_three_again_and_replace_one(tmp_path: Path)
         print({name: summary[name] for name in ("transactions", "tps", "errors", "reconnects")})
         assert summary["violations"] == []
         assert summary["errors"]["unexpected"] == {}, summary["unexpected"]
-        assert summary["transactions"] > 1000
+        assert summary["transactions"] > transactions_min
     except BaseException:
         print(cluster.logs())
         raise

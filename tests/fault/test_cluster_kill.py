@@ -91,10 +91,11 @@ def test_a_killed_leader_costs_nothing_that_was_acknowledged(
     )
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(1800)
 @pytest.mark.distribution("hash")
 def test_fifty_killed_leaders(tmp_path: Path) -> None:
+    """The pauses of ``test_a_killed_leader_costs_nothing_that_was_acknowledged``, over many kills."""
     times = run_kills(tmp_path, 50, random.randrange(1 << 30))
     assert statistics.median(times) < MEDIAN_SECONDS_MAX
     assert times[int(len(times) * 0.95)] < MEDIAN_SECONDS_MAX
@@ -102,10 +103,11 @@ def test_fifty_killed_leaders(tmp_path: Path) -> None:
 
 
 @pytest.mark.timeout(600)
-def test_a_leader_killed_amid_two_hundred_ddl_blocks(tmp_path: Path) -> None:
+@pytest.mark.parametrize("count", [50, pytest.param(200, marks=pytest.mark.slow)])
+def test_a_leader_killed_amid_ddl_blocks(tmp_path: Path, count: int) -> None:
     """Every acknowledged block is on all nodes, and no half one anywhere."""
     outcomes: dict[int, str] = {}
-    numbers = iter(range(200))
+    numbers = iter(range(count))
     lock = threading.Lock()
     with running_cluster(tmp_path) as cluster:
         query(cluster.nodes[0], "CREATE TABLE t (id int PRIMARY KEY)")
@@ -121,22 +123,22 @@ def test_a_leader_killed_amid_two_hundred_ddl_blocks(tmp_path: Path) -> None:
         threads = [threading.Thread(target=run, args=(client,)) for client in range(16)]
         for thread in threads:
             thread.start()
-        wait_for(lambda: len(outcomes) > 40, 120, "some blocks")
+        wait_for(lambda: len(outcomes) > count // 5, 120, "some blocks")
         victim = home_leader(cluster)
         victim.kill()
         for thread in threads:
             thread.join()
         victim.start()
         acknowledged = {number for number, outcome in outcomes.items() if outcome == "ok"}
-        print(f"{len(acknowledged)} of 200 blocks acknowledged")
-        assert len(outcomes) == 200
+        print(f"{len(acknowledged)} of {count} blocks acknowledged")
+        assert len(outcomes) == count
         assert set(outcomes.values()) <= {"ok", "lost", "no connection", *ALLOWED_IN_BLOCKS}
         wait_for(lambda: len(shapes(cluster)) == 1, 30, "the same catalog everywhere")
         (shape,) = shapes(cluster)
-        halves = {number for number in range(200) if parts_of(number, shape) not in (0, 3)}
+        halves = {number for number in range(count) if parts_of(number, shape) not in (0, 3)}
         assert halves == set()
-        assert acknowledged <= {number for number in range(200) if parts_of(number, shape) == 3}
-        for number in range(200):
+        assert acknowledged <= {number for number in range(count) if parts_of(number, shape) == 3}
+        for number in range(count):
             if parts_of(number, shape) == 3:
                 assert query(cluster.nodes[0], f"SELECT v FROM blk_{number}_a") == [(number,)]
 

@@ -6,15 +6,14 @@ import contextlib
 from typing import TYPE_CHECKING
 
 import psycopg
-import pytest
 
+from tests.fault.pacing import poll
 from tests.lib.cluster_process import ClusterProcess, is_balanced, query, wait_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
     from pathlib import Path
 
-pytestmark = pytest.mark.slow
 ONE_REPLICA = "--num-groups", "0", "--replication-factor", "1"
 INSERT = "INSERT INTO big SELECT repeat(md5(n::text), 40) FROM generate_series(1, 1000) n"
 
@@ -35,7 +34,7 @@ def test_another_node_is_full_until_rows_are_removed(tmp_path: Path) -> None:
     with pair(tmp_path, "--map-bytes", str(16 << 20)) as cluster:
         first = cluster.nodes[0]
         query(first, "ALTER CLUSTER SET rebalance_interval = 0")
-        wait_for(lambda: is_balanced(cluster.nodes, 1), 60, "a group on each node")
+        poll(lambda: is_balanced(cluster.nodes, 1), 60, "a group on each node")
 
         def refusal() -> str:
             try:
@@ -48,19 +47,19 @@ def test_another_node_is_full_until_rows_are_removed(tmp_path: Path) -> None:
         assert query(first, "SELECT count(*) % 1000 FROM big") == [(0,)]
         query(first, "TRUNCATE big")
         query(first, "VACUUM")
-        wait_for(lambda: not refusal(), 60, "room")
+        poll(lambda: not refusal(), 60, "room")
 
 
 def test_multi_process_node_is_listed_once_and_decommissioned_whole(tmp_path: Path) -> None:
     with pair(tmp_path, "--processes", "2") as cluster:
         first = cluster.nodes[0]
         leaders = "SELECT count(DISTINCT leader_id) FROM [SHOW RAFT GROUPS] WHERE vshards > 0"
-        wait_for(lambda: query(first, leaders) == [(3,)], 60, "rows in every process")
+        poll(lambda: query(first, leaders) == [(3,)], 60, "rows in every process")
         query(first, INSERT)
         states = "SELECT node_id, state FROM [SHOW NODES]"
         assert query(first, states) == [(1, "active"), (2, "active")]
         assert dict(query(first, "SHOW NODE 2"))["processes"] == "2, 512"
         query(first, "ALTER CLUSTER DECOMMISSION NODE 2")
-        wait_for(lambda: (2, "decommissioned") in query(first, states), 60, "its end")
+        poll(lambda: (2, "decommissioned") in query(first, states), 60, "its end")
         cluster.nodes[1].kill()
         assert query(first, "SELECT count(*) FROM big") == [(1000,)]

@@ -11,13 +11,14 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
-from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.fault.pacing import poll
+from tests.lib.cluster_process import ClusterProcess, query, running_cluster
 from tests.lib.forwarding import home_group, home_leader
+from tests.lib.node_process import NodeProcess, fork_nodes
+from tests.lib.planted_node import keeps_a_short_log
 
 if TYPE_CHECKING:
     from pathlib import Path
-
-    from tests.lib.node_process import NodeProcess
 
 
 def snapshots_of(node: NodeProcess) -> int:
@@ -33,9 +34,10 @@ def write_entries(cluster: ClusterProcess, count: int, clients: int = 16) -> Non
     """Commit so many transactions. Those of several clients may share an entry."""
     numbers = iter(range(count))
     lock = threading.Lock()
+    dsn = home_leader(cluster).dsn()
 
     def write() -> None:
-        with psycopg.connect(home_leader(cluster).dsn(), autocommit=True) as connection:
+        with psycopg.connect(dsn, autocommit=True) as connection:
             while True:
                 with lock:
                     batch = [n for _, n in zip(range(100), numbers, strict=False)]
@@ -55,14 +57,14 @@ def index_of(cluster: ClusterProcess, node: NodeProcess, name: str = "last_appli
     return int(dict(query(node, f"SHOW RAFT GROUP {home_group(cluster)}"))[name])
 
 
-def write_until_compacted(cluster: ClusterProcess, index: int) -> None:
+def write_until_compacted(cluster: ClusterProcess, index: int, step: int) -> None:
     """Write until no running node has an entry any more, so that only a snapshot can bring it."""
 
     def is_compacted() -> bool:
-        write_entries(cluster, 1000, clients=1)
+        write_entries(cluster, step, clients=1)
         return all(index_of(cluster, node, "first_index") > index for node in cluster.running())
 
-    wait_for(is_compacted, 600, "compacted log")
+    poll(is_compacted, 600, "compacted log")
 
 
 def is_in_step(cluster: ClusterProcess, node: NodeProcess) -> bool:
@@ -95,40 +97,47 @@ def run(directory: Path, entries: int) -> None:
             write_entries(cluster, 100, clients=1)
             missed = index_of(cluster, home_leader(cluster))
             write_entries(cluster, entries)
-            write_until_compacted(cluster, missed)
+            write_until_compacted(cluster, missed, entries // 20)
             written = time.monotonic() - began
             first = index_of(cluster, home_leader(cluster), "first_index")
             installed = snapshots_of(behind)
             began = time.monotonic()
             behind.start()
-            wait_for(lambda: is_in_step(cluster, behind), 120, "a replica in step")
+            poll(lambda: is_in_step(cluster, behind), 120, "a replica in step")
             print(
                 f"round {number}: written for {written:.0f} s, log begins at {first}, "
                 f"in step after {time.monotonic() - began:.1f} s"
             )
             # It is said a moment after it has taken effect.
-            wait_for(partial(has_another, behind, installed), 10, "a snapshot's end")
+            poll(partial(has_another, behind, installed), 10, "a snapshot's end")
             assert digest(behind) == digest(home_leader(cluster))
         # Killed amid a snapshot, and again.
         behind.kill()
+        missed = index_of(cluster, home_leader(cluster)) + 1
         write_entries(cluster, entries // 4)
+        write_until_compacted(cluster, missed, entries // 20)
         for _ in range(3):
             behind.start()
             time.sleep(random.uniform(0.0, 0.5))  # a moment at random, not a wait
             behind.kill()
         behind.start()
-        wait_for(lambda: is_in_step(cluster, behind), 120, "a replica in step")
+        poll(lambda: is_in_step(cluster, behind), 120, "a replica in step")
         assert digest(behind) == digest(home_leader(cluster))
 
 
-@pytest.mark.slow
-@pytest.mark.timeout(1800)
-@pytest.mark.distribution("hash")
-def test_two_hundred_thousand_entries_behind(tmp_path: Path) -> None:
-    run(tmp_path, 200_000)
+def test_a_replica_behind_the_log_gets_a_snapshot(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(NodeProcess, "parents", None)
+    fork_nodes(keeps_a_short_log.__name__)
+    run(tmp_path, 100)
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(1800)
-def test_twenty_thousand_entries_behind(tmp_path: Path) -> None:
-    run(tmp_path, 20_000)
+@pytest.mark.parametrize(
+    "entries", [20_000, pytest.param(200_000, marks=pytest.mark.distribution("hash"))]
+)
+def test_many_entries_behind(tmp_path: Path, entries: int) -> None:
+    """As ``test_a_replica_behind_the_log_gets_a_snapshot``, with a log of the usual length."""
+    run(tmp_path, entries)

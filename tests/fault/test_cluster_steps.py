@@ -7,6 +7,7 @@ that who takes over dies there too. Clients write meanwhile, and what was acknow
 from __future__ import annotations
 
 import contextlib
+import itertools
 import threading
 import time
 from concurrent.futures import Future, ThreadPoolExecutor
@@ -15,9 +16,11 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
+from tests.fault.pacing import PacedLoad, poll
 from tests.fault.test_cluster_change import begin, describe, go_on
 from tests.fault.test_cluster_kill import check
-from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_for
+from tests.lib.cluster_load import Load
+from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster
 from tests.lib.node_process import NodeFailed
 
 if TYPE_CHECKING:
@@ -26,11 +29,13 @@ if TYPE_CHECKING:
 
     from tests.lib.node_process import NodeProcess
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(600)]
+pytestmark = pytest.mark.timeout(600)
 OPERATION_SECONDS = 60
 STARTS_MAX = 3
 LOST_WITH_A_NODE = (None, "40003", "57P03")
 """The connection has ended, the leader was lost, or the node has not found a new one yet."""
+PLACEMENT_STEPS = ("placement/change", "placement/record")
+loads = pytest.mark.parametrize("kind", [PacedLoad, pytest.param(Load, marks=pytest.mark.slow)])
 
 
 class Mortals:
@@ -58,7 +63,7 @@ class Mortals:
         self.deaths.clear()
         fault = {"kill_at": {"step": step, "passing": passing}}
         for node in self.cluster.nodes:
-            wait_for(lambda node=node: self._plant(node, fault), 30, "a node to doom")
+            poll(lambda node=node: self._plant(node, fault), 30, "a node to doom")
 
     def spare(self) -> None:
         """Let them all live."""
@@ -136,11 +141,14 @@ def order(node: NodeProcess, text: str) -> None:
                 raise
         return True
 
-    wait_for(is_taken, OPERATION_SECONDS, f"answer to {text}")
+    poll(is_taken, OPERATION_SECONDS, f"answer to {text}")
 
 
-def test_vshard_move_finishes_despite_a_crash_at_each_step(cluster: ClusterProcess) -> None:
-    load = begin(cluster)
+@loads
+def test_vshard_move_finishes_despite_a_crash_at_each_step(
+    cluster: ClusterProcess, kind: type[Load]
+) -> None:
+    load = begin(cluster, kind)
     began = time.monotonic()
     query(cluster.nodes[0], "ALTER CLUSTER SET rebalance_interval = 0")
     groups = "SELECT DISTINCT group_id FROM [SHOW ROUTING]"
@@ -153,12 +161,12 @@ def test_vshard_move_finishes_despite_a_crash_at_each_step(cluster: ClusterProce
                     cluster.nodes[number % 3],
                     f"ALTER CLUSTER MOVE VSHARDS 0-1023 TO GROUP {target}",
                 )
-                wait_for(
+                poll(
                     lambda target=target: ask(cluster.nodes[0], groups) == [(target,)],
                     OPERATION_SECONDS,
                     f"all vshards in group {target}, deaths when {step}: {mortals.deaths}",
                 )
-                wait_for(lambda: mortals.deaths, OPERATION_SECONDS, f"death when {step}")
+                poll(lambda: mortals.deaths, OPERATION_SECONDS, f"death when {step}")
                 print(step, mortals.deaths)
                 go_on(load)
     finally:
@@ -168,16 +176,17 @@ def test_vshard_move_finishes_despite_a_crash_at_each_step(cluster: ClusterProce
 
 
 @pytest.mark.distribution("hash")
-def test_split_of_the_only_group_finishes_despite_crashes(tmp_path: Path) -> None:
+@loads
+def test_split_of_the_only_group_finishes_despite_crashes(tmp_path: Path, kind: type[Load]) -> None:
     """The test asks for the split again if a crash has lost the request."""
     with running_cluster(tmp_path, 3, "--num-groups", "1", "--fault-injection") as cluster:
-        load = begin(cluster)
+        load = begin(cluster, kind)
         began = time.monotonic()
         try:
             with Mortals(cluster) as mortals:
                 mortals.doom("relocation/decided")
-                wait_for(lambda: is_split(cluster), OPERATION_SECONDS, "two groups with rows")
-                wait_for(lambda: mortals.deaths, OPERATION_SECONDS, "a death")
+                poll(lambda: is_split(cluster), OPERATION_SECONDS, "two groups with rows")
+                poll(lambda: mortals.deaths, OPERATION_SECONDS, "a death")
                 go_on(load)
         finally:
             load.stop()
@@ -196,27 +205,27 @@ def is_split(cluster: ClusterProcess) -> bool:
     return False
 
 
-def test_decommission_finishes_despite_a_crash_at_each_step(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("passings", "kind"), [((1,), PacedLoad), pytest.param((1, 2), Load, marks=pytest.mark.slow)]
+)
+def test_decommission_finishes_despite_a_crash_at_each_step(
+    tmp_path: Path, passings: tuple[int, ...], kind: type[Load]
+) -> None:
     """At each change of a group's members, and before each word to the metadata group."""
     with running_cluster(tmp_path, 4, "--fault-injection") as cluster:
-        load = begin(cluster)
+        load = begin(cluster, kind)
         began = time.monotonic()
         try:
             with Mortals(cluster) as mortals:
-                for step, passing in (
-                    ("placement/change", 1),
-                    ("placement/change", 2),
-                    ("placement/record", 1),
-                    ("placement/record", 2),
-                ):
-                    wait_for(lambda: all(map(answers, cluster.nodes)), OPERATION_SECONDS, "revival")
+                for step, passing in itertools.product(PLACEMENT_STEPS, passings):
+                    poll(lambda: all(map(answers, cluster.nodes)), OPERATION_SECONDS, "revival")
                     leader = cluster.leader(1)
                     gone_id = dict(query(leader, "SHOW CLUSTER"))["node_id"]
                     others = [node for node in cluster.nodes if node is not leader]
                     mortals.doom(step, passing)
                     order(others[0], f"ALTER CLUSTER DECOMMISSION NODE {gone_id}")
                     states = f"SELECT state FROM [SHOW NODES] WHERE node_id = {gone_id}"
-                    wait_for(
+                    poll(
                         lambda others=others, states=states: (
                             ask(others[0], states) == [("decommissioned",)]
                         ),

@@ -10,8 +10,10 @@ from typing import TYPE_CHECKING
 import psycopg
 import pytest
 
+from tests.fault.pacing import PacedLoad, poll
 from tests.fault.test_cluster_change import begin, describe, go_on
 from tests.fault.test_cluster_kill import check
+from tests.lib.cluster_load import Load
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.node_process import running
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
@@ -161,27 +163,29 @@ def test_long_rows_after_short_ones(tmp_path: Path) -> None:
         assert query(node, "SELECT count(*) FROM big WHERE id >= 100000") == [(long,)]
 
 
-@pytest.mark.slow
-@pytest.mark.timeout(900)
-def test_a_disk_is_filled_ten_times_under_load(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("times", "kind"),
+    [(1, PacedLoad), pytest.param(10, Load, marks=[pytest.mark.slow, pytest.mark.timeout(900)])],
+)
+def test_a_disk_is_filled_under_load(tmp_path: Path, times: int, kind: type[Load]) -> None:
     """One of three: no acknowledged write is lost, no node ends, and it takes part again."""
     with (
         small_disk(tmp_path / "node1", 256 * MIB) as disk,
         running_cluster(tmp_path, 3, *FLAGS) as cluster,
     ):
-        load = begin(cluster)
+        load = begin(cluster, kind)
         began = time.monotonic()
         try:
-            for _ in range(10):
+            for _ in range(times):
                 filler = disk / "somebody's"
                 fill_to_the_last_byte(filler)
                 go_on(load)
-                wait_for(lambda: health(cluster.nodes[0])["level"] != "ample", 10, "level")
-                wait_for(lambda: not leads(cluster.nodes[0]), 30, "other leader")
+                poll(lambda: health(cluster.nodes[0])["level"] != "ample", 10, "level")
+                poll(lambda: not leads(cluster.nodes[0]), 30, "other leader")
                 go_on(load)
                 assert not any(node.has_ended for node in cluster.nodes)
                 filler.unlink()
-                wait_for(lambda: health(cluster.nodes[0])["level"] == "ample", 30, "ample room")
+                poll(lambda: health(cluster.nodes[0])["level"] == "ample", 30, "ample room")
                 go_on(load)
         finally:
             load.stop()

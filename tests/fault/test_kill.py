@@ -16,12 +16,13 @@ import pytest
 from tests.fault.writers import FLAGS, Load, join, recount, seeded, until_one_has_committed
 from tests.lib.node_process import running
 
-ROUNDS = 3
-ROUNDS_SLOW = 20
 DELAY_SECONDS = (0.05, 1.5)
 
 
-def run_rounds(store: Path, rounds: int) -> None:
+@pytest.mark.parametrize(
+    "rounds", [3, pytest.param(20, marks=[pytest.mark.slow, pytest.mark.timeout(1200)])]
+)
+def test_nothing_acknowledged_is_lost(store: Path, rounds: int) -> None:
     chance = seeded("KILL_SEED")
     with running(store, *FLAGS) as node:
         load = Load(node, chance)
@@ -35,13 +36,3 @@ def run_rounds(store: Path, rounds: int) -> None:
             recount(store)
             node.start()
             print(f"round {number}: {load.check()} transactions")
-
-
-def test_nothing_acknowledged_is_lost(tmp_path: Path) -> None:
-    run_rounds(tmp_path / "store", ROUNDS)
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(1200)
-def test_nothing_acknowledged_is_lost_in_many_rounds(tmp_path: Path) -> None:
-    run_rounds(tmp_path / "store", ROUNDS_SLOW)

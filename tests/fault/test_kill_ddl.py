@@ -11,6 +11,8 @@ import itertools
 import random
 import signal
 import threading
+import time
+from collections.abc import Callable
 from pathlib import Path
 
 import psycopg
@@ -36,7 +38,8 @@ STEPS = [
 ]
 # A commit applies three entries: rows, cleared storages, catalog. The node dies behind each.
 ENTRIES = 3
-ROUNDS = 2
+PAUSE_SECONDS = 0.5
+"""After each transaction, until the engine commits. That takes seconds, or hundreds of tables."""
 
 CREATE = (
     "CREATE TABLE a_{n} (id serial PRIMARY KEY, v int NOT NULL)",
@@ -64,13 +67,19 @@ class DdlWriter(threading.Thread):
     """Commits schema changes until its connection breaks."""
 
     def __init__(
-        self, node: NodeProcess, journal: Journal, numbers: "itertools.count[int]", seed: int
+        self,
+        node: NodeProcess,
+        journal: Journal,
+        numbers: "itertools.count[int]",
+        seed: int,
+        pause_seconds: float,
     ) -> None:
         super().__init__(daemon=True)
         self._node = node
         self._journal = journal
         self._numbers = numbers
         self._random = random.Random(seed)
+        self._pause_seconds = pause_seconds
         self.failure: Exception | None = None
 
     def run(self) -> None:
@@ -78,6 +87,7 @@ class DdlWriter(threading.Thread):
             with self._node.connect(autocommit=False) as connection:
                 while True:
                     self._one(connection, next(self._numbers))
+                    time.sleep(self._random.random() * self._pause_seconds)
         except psycopg.OperationalError:
             pass  # The node is gone, as intended.
         except Exception as error:  # noqa: BLE001  the round reports it
@@ -118,10 +128,12 @@ class DdlLoad:
             connection.execute("CREATE TABLE done (n int PRIMARY KEY, is_there bool)")
             connection.execute("CREATE TABLE emptied (id serial, n int)")
 
-    def run_until_death(self) -> None:
+    def run_until_death(self, pause_seconds: float) -> None:
         """Let the writers work until the node has died as planned."""
         writers = [
-            DdlWriter(self._node, journal, self._numbers, self._chance.randrange(1 << 32))
+            DdlWriter(
+                self._node, journal, self._numbers, self._chance.randrange(1 << 32), pause_seconds
+            )
             for journal in self._journals
         ]
         for writer in writers:
@@ -205,7 +217,7 @@ def run_rounds(store: Path, plans: list[str], chance: random.Random) -> None:
             print(f"round {number}: {plan}")
             node.environment = {VARIABLE: plan}
             node.start()
-            load.run_until_death()
+            load.run_until_death(PAUSE_SECONDS if plan.startswith("engine_commit") else 0)
             recount(store)
             require_no_orphans(store)
             node.environment = {}
@@ -216,23 +228,30 @@ def run_rounds(store: Path, plans: list[str], chance: random.Random) -> None:
 
 def nth_of(place: Place, chance: random.Random) -> int:
     """Choose how often a place is passed before the fatal time: some ten commits, or flushes."""
-    return chance.randint(2, 5) if place.phase == "engine_commit" else chance.randint(5, 25)
+    return chance.randint(2, 3) if place.phase == "engine_commit" else chance.randint(5, 25)
 
 
-@pytest.mark.timeout(300)
-def test_a_commit_of_ddl_is_there_as_a_whole_or_not(tmp_path: Path) -> None:
-    chance = seeded("KILL_SEED")
-    places = [Place.APPLY_ENTRY, *chance.sample(STEPS, ROUNDS - 1)]
-    run_rounds(tmp_path / "store", [f"{p.value}:{nth_of(p, chance)}" for p in places], chance)
+def each_phase(chance: random.Random) -> list[str]:
+    by_phase = {place.phase: place for place in chance.sample(STEPS, len(STEPS))}
+    by_phase["apply"] = Place.APPLY_ENTRY
+    return [f"{place.value}:{nth_of(place, chance)}" for place in by_phase.values()]
 
 
-@pytest.mark.slow
-@pytest.mark.timeout(1800)
-def test_a_commit_of_ddl_may_die_at_every_step(tmp_path: Path) -> None:
-    chance = seeded("KILL_SEED")
+def each_step(chance: random.Random) -> list[str]:
     plans = [f"{place.value}:{nth_of(place, chance)}" for place in STEPS]
     first = nth_of(Place.APPLY_ENTRY, chance)
     plans += [f"{Place.APPLY_ENTRY.value}:{first + number}" for number in range(ENTRIES)]
     plans += [f"{place.value}:{nth_of(place, chance)}+700" for place in STEPS]
     chance.shuffle(plans)
-    run_rounds(tmp_path / "store", plans, chance)
+    return plans
+
+
+@pytest.mark.parametrize(
+    "plans",
+    [each_phase, pytest.param(each_step, marks=[pytest.mark.slow, pytest.mark.timeout(1800)])],
+)
+def test_a_commit_of_ddl_is_there_as_a_whole_or_not(
+    store: Path, plans: Callable[[random.Random], list[str]]
+) -> None:
+    chance = seeded("KILL_SEED")
+    run_rounds(store, plans(chance), chance)

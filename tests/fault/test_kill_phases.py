@@ -22,20 +22,18 @@ from nodedb.kv.fault_points import PHASES, VARIABLE, Place
 from tests.fault.writers import FLAGS, Load, join, recount, seeded, until_one_has_committed
 from tests.lib.node_process import NodeFailed, NodeProcess, running
 
-ROUNDS = 3
-ROUNDS_SLOW = 20
 DEATH_SECONDS = 60
 WORK_SECONDS = 0.25
 DELAY_US_MAX = 4000
 RECOVERY = "recovery"
 DEATHS = (-signal.SIGKILL, -signal.SIGALRM)
 # How often the writers' first few hundred transactions pass a place: a flush takes one to eight of
-# them, the engine commits ten times a second, files are made and removed for large batches.
+# them, the engine commits every two seconds, files are made and removed for large batches.
 PASSINGS_MAX = {
     "log_write": 60,
     "fdatasync": 60,
     "apply": 60,
-    "engine_commit": 8,
+    "engine_commit": 3,
     "segment_recycle": 2,
     RECOVERY: 2,
 }
@@ -115,14 +113,9 @@ def run_rounds(store: Path, rounds: int) -> list[Plan]:
     return planned
 
 
-@pytest.mark.timeout(600)
-def test_nothing_acknowledged_is_lost_whatever_the_node_was_doing(tmp_path: Path) -> None:
-    run_rounds(tmp_path / "store", ROUNDS)
-
-
-@pytest.mark.slow
-@pytest.mark.timeout(1800)
-def test_nothing_acknowledged_is_lost_in_any_phase(tmp_path: Path) -> None:
-    planned = run_rounds(tmp_path / "store", ROUNDS_SLOW)
-    hits = Counter(plan.place.phase for plan in planned)
-    assert min(hits[phase] for phase in PHASES) >= 2, hits
+@pytest.mark.parametrize(
+    "rounds", [len(PHASES), pytest.param(20, marks=[pytest.mark.slow, pytest.mark.timeout(1800)])]
+)
+def test_nothing_acknowledged_is_lost_in_any_phase(store: Path, rounds: int) -> None:
+    hits = Counter(plan.place.phase for plan in run_rounds(store, rounds))
+    assert min(hits[phase] for phase in PHASES) >= min(rounds // len(PHASES), 2), hits

@@ -66,6 +66,7 @@ while True:
 """
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_whole_snapshot_is_found_after_every_kill(tmp_path, seed):
     chance = random.Random(seed)

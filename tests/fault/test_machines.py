@@ -7,7 +7,6 @@ import itertools
 import os
 import resource
 import signal
-import threading
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING
 
@@ -15,6 +14,7 @@ import psycopg
 import pytest
 
 from nodedb.server.multiprocess.layout import further_numbers
+from tests.fault.pacing import Pace, poll
 from tests.lib.cluster_process import (
     READY_SECONDS,
     ClusterProcess,
@@ -97,7 +97,6 @@ def test_a_failed_write_stops_the_whole_node(tmp_path: Path) -> None:
         assert not any(map(is_running, children))
 
 
-@pytest.mark.slow
 @pytest.mark.distribution("hash")
 def test_a_process_that_hangs_does_not_keep_its_node_from_stopping(tmp_path: Path) -> None:
     store, brief = tmp_path / "store", ("--drain-seconds", "1", "--drain-leases-seconds", "0")
@@ -147,7 +146,6 @@ def test_a_node_whose_seeds_are_of_another_cluster_stops_whole(tmp_path: Path) -
     assert "this store belongs to cluster" in done.stderr
 
 
-@pytest.mark.slow
 def test_multi_process_node_with_passwords_becomes_a_member_with_certificates(
     tmp_path: Path,
 ) -> None:
@@ -171,12 +169,11 @@ def test_multi_process_node_with_passwords_becomes_a_member_with_certificates(
     flags += ["--rpc-addr", rpc, "--join", rpc, "--cluster-secret-file", str(secret)]
     with running(store, *flags, "--processes", "3", insecure=False) as node:
         reload(node)
-        wait_for(lambda: node.log().count("reloaded certificates") == 3, READY_SECONDS, "reloads")
+        poll(lambda: node.log().count("reloaded certificates") == 3, READY_SECONDS, "reloads")
         for session in one_in_each(node, 3, **login):
             assert session.execute(COUNT).fetchall() == [(500,)]
 
 
-@pytest.mark.slow
 @pytest.mark.distribution("hash")
 def test_loss_of_a_multi_process_node_loses_no_acknowledged_commit(tmp_path: Path) -> None:
     cluster = ClusterProcess(tmp_path, 0)
@@ -186,20 +183,24 @@ def test_loss_of_a_multi_process_node_loses_no_acknowledged_commit(tmp_path: Pat
         for place in range(3)
     ]
     acknowledged: list[int] = []
-    numbers, is_over = itertools.count(1), threading.Event()
+    numbers, is_over = itertools.count(1), Pace()
 
     def write(node: NodeProcess) -> None:
-        while not is_over.is_set():
+        while not is_over.wait(0.1):
             with contextlib.suppress(psycopg.OperationalError), node.connect() as session:
                 while not is_over.is_set():
                     n = next(numbers)
                     session.execute(f"INSERT INTO pairs (n) VALUES ({n}), ({-n})")
                     acknowledged.append(n)
-            is_over.wait(0.1)
 
     def go_on() -> None:
         wanted = len(acknowledged) + 100
-        wait_for(lambda: len(acknowledged) > wanted, READY_SECONDS, "further commits")
+
+        def has_written() -> bool:
+            is_over.hurry()
+            return len(acknowledged) > wanted
+
+        wait_for(has_written, READY_SECONDS, "further commits")
 
     def is_balanced() -> bool:
         held = [sorted([*groups_of(node, 0), *groups_of(node, 1)]) for node in nodes]
@@ -209,7 +210,7 @@ def test_loss_of_a_multi_process_node_loses_no_acknowledged_commit(tmp_path: Pat
     with contextlib.closing(cluster), ThreadPoolExecutor(6) as pool:
         try:
             cluster.start()
-            wait_for(is_balanced, READY_SECONDS, "replica of each group on each machine")
+            poll(is_balanced, READY_SECONDS, "replica of each group on each machine")
             assert [row[0] for row in query(nodes[0], "SHOW NODES")] == [1, 2, 3]
             query(nodes[0], "CREATE TABLE pairs (id serial PRIMARY KEY, n int)")
             writers = [pool.submit(write, node) for node in nodes * 2]
@@ -228,7 +229,6 @@ def test_loss_of_a_multi_process_node_loses_no_acknowledged_commit(tmp_path: Pat
         assert set(acknowledged) <= set(stored)
 
 
-@pytest.mark.slow
 def test_multi_process_node_joins_and_is_decommissioned_as_one(tmp_path: Path) -> None:
     with running_cluster(tmp_path, 3, "--num-groups", "0") as cluster:
         first = cluster.nodes[0]
@@ -237,7 +237,7 @@ def test_multi_process_node_joins_and_is_decommissioned_as_one(tmp_path: Path) -
         machine = cluster.make_node(3, "--processes", "2")
         cluster.nodes.append(machine)
         machine.start()
-        wait_for(lambda: groups_of(machine, 1), READY_SECONDS, "replica in its second process")
+        poll(lambda: groups_of(machine, 1), READY_SECONDS, "replica in its second process")
         query(first, "ALTER CLUSTER DECOMMISSION NODE 4")
         assert machine.wait() == 0
         assert query(first, COUNT) == [(500,)]

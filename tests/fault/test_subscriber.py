@@ -1,7 +1,7 @@
 """PostgreSQL subscribes to three nodes whose leaders are killed: equal rows, in commit order.
 
-``NODEDB_SUBSCRIBER_SECONDS`` is for how long, ``NODEDB_SUBSCRIBER_GROUPS`` with how many data
-groups the cluster begins. One of them is split on the way.
+``NODEDB_SUBSCRIBER_SECONDS`` is for how long the slow case runs, ``NODEDB_SUBSCRIBER_GROUPS`` with how
+many data groups the cluster begins. One of them is split on the way.
 """
 
 from __future__ import annotations
@@ -18,7 +18,8 @@ import psycopg
 import pytest
 
 from nodedb.session.plans.process_ids import node_of
-from tests.lib.cluster_process import ClusterProcess, query, wait_for
+from tests.fault.pacing import poll
+from tests.lib.cluster_process import ClusterProcess, query
 from tests.lib.leader_kills import cluster_on_fixed_ports
 from tests.lib.subscribers import running_postgresql
 
@@ -32,6 +33,8 @@ SECONDS: Final = float(os.environ.get("NODEDB_SUBSCRIBER_SECONDS", "40"))
 GROUPS: Final = int(os.environ.get("NODEDB_SUBSCRIBER_GROUPS", "3"))
 SEED: Final = random.randrange(1 << 30)
 WAIT_SECONDS: Final = 120
+KILLS_MIN: Final = 4
+"""The sender twice, the leader of the metadata, and that of the group that is split."""
 WRITERS: Final = 4
 ACCOUNTS: Final = 200
 SEATS: Final = 40
@@ -74,9 +77,10 @@ class Writers:
     ``spans`` has, by one count of all, when each was begun and when it was known to have committed.
     """
 
-    def __init__(self, cluster: ClusterProcess) -> None:
+    def __init__(self, cluster: ClusterProcess, pause_seconds: float) -> None:
         self.spans: dict[Entry, tuple[int, int]] = {}
         self._cluster = cluster
+        self._pause_seconds = pause_seconds
         self._ticks = itertools.count()
         self._stop = threading.Event()
 
@@ -105,6 +109,7 @@ class Writers:
                     with contextlib.suppress(psycopg.errors.UniqueViolation):
                         _write(connection, (writer, number), chance)
                     self.spans[writer, number] = began, next(self._ticks)
+                    self._stop.wait(self._pause_seconds)
                     number, began = number + 1, next(self._ticks)
             self._stop.wait(0.05)
 
@@ -142,7 +147,7 @@ def _victim(cluster: ClusterProcess, turn: int) -> NodeProcess:
     if turn % 2:
         return cluster.leader(turn // 2 % (GROUPS + 1), timeout=WAIT_SECONDS)
     holder = "SELECT active_pid FROM pg_replication_slots WHERE slot_name = 's' AND active"
-    ((process_id,),) = wait_for(lambda: query(cluster.nodes[0], holder), WAIT_SECONDS, "a sender")
+    ((process_id,),) = poll(lambda: query(cluster.nodes[0], holder), WAIT_SECONDS, "a sender")
     return cluster.nodes[cluster.node_ids().index(node_of(process_id))]
 
 
@@ -164,14 +169,21 @@ def cluster(tmp_path: Path) -> Iterator[ClusterProcess]:
         yield cluster
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(SECONDS + 600)
+@pytest.mark.parametrize(
+    ("seconds", "step", "pause_seconds"),
+    [
+        pytest.param(0, 15, 0.2, id="paced"),
+        pytest.param(SECONDS, 100, 0, id="full speed", marks=pytest.mark.slow),
+    ],
+)
 def test_postgresql_follows_three_nodes_while_leaders_are_killed(
-    cluster: ClusterProcess, capsys: pytest.CaptureFixture[str]
+    cluster: ClusterProcess, seconds: float, step: int, pause_seconds: float
 ) -> None:
+    """``step`` transactions have to arrive before each kill, and while the node is down."""
     print("seed", SEED)
     query(cluster.nodes[0], TABLES + ROWS)
-    writers = Writers(cluster)
+    writers = Writers(cluster, pause_seconds)
     with running_postgresql() as server, server.connect() as subscriber:
 
         def count(rows: str) -> int:
@@ -179,36 +191,32 @@ def test_postgresql_follows_three_nodes_while_leaders_are_killed(
 
         def wait_for_more(more: int) -> None:
             wanted = len(writers.spans) + more
-            wait_for(lambda: count("entry") >= wanted, WAIT_SECONDS, "progress of the subscriber")
+            poll(lambda: count("entry") >= wanted, WAIT_SECONDS, "progress of the subscriber")
 
         subscriber.execute(TABLES)
         with writers.running():
-            wait_for(lambda: len(writers.spans) > 50, WAIT_SECONDS, "rows to copy")
+            poll(lambda: len(writers.spans) > step // 2, WAIT_SECONDS, "rows to copy")
             subscriber.execute(
                 f"CREATE SUBSCRIPTION s CONNECTION '{cluster.dsn()}' PUBLICATION everything"
             )
             copying = "pg_subscription_rel WHERE srsubstate <> 'r'"
-            wait_for(lambda: not count(copying), WAIT_SECONDS, "end of the copies")
+            poll(lambda: not count(copying), WAIT_SECONDS, "end of the copies")
             subscriber.execute(WATCH)
-            deadline, kill_count = time.monotonic() + SECONDS, 0
-            while time.monotonic() < deadline:
-                wait_for_more(100)
+            deadline, kill_count = time.monotonic() + seconds, 0
+            while kill_count < KILLS_MIN or time.monotonic() < deadline:
+                wait_for_more(step)
                 if kill_count == 1:
                     query(cluster.leader(0), "ALTER GROUP 1 SPLIT")
                 victim = _victim(cluster, kill_count)
                 victim.kill()
                 kill_count += 1
-                wait_for_more(100)
+                wait_for_more(step)
                 victim.start(WAIT_SECONDS)
-            wait_for_more(100)
+            wait_for_more(step)
         with cluster.nodes[0].connect() as connection:
-            wait_for(
-                lambda: _contents(subscriber) == _contents(connection), WAIT_SECONDS, "equal rows"
-            )
+            poll(lambda: _contents(subscriber) == _contents(connection), WAIT_SECONDS, "equal rows")
         arrived = subscriber.execute("SELECT writer, number FROM arrival ORDER BY position")
         _check_order(arrived.fetchall(), writers.spans)
         totals = subscriber.execute("SELECT DISTINCT * FROM total").fetchall()
         assert totals == [(0, SEATS)], "part of a transaction was applied by itself"
-        summary = f"{kill_count} kills, {count('arrival')} transactions in order, rows equal"
-    with capsys.disabled():
-        print(summary)
+        print(f"{kill_count} kills, {count('arrival')} transactions in order, rows equal")

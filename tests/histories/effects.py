@@ -67,6 +67,12 @@ class Effects:
         """What has not happened yet."""
         return [name for name in self.wanted if not self.counts[name]]
 
+    def can_skip(self, kind: str) -> bool:
+        """Tell whether a kind of fault has had its effects, while another kind has not."""
+        missing = set(self.missing)
+        lacking = {each for each, names in OF_KINDS.items() if missing.intersection(names)}
+        return bool(lacking) and kind not in lacking
+
     def look(self) -> None:
         """Count what has changed since the last look. All nodes have to be running."""
         for node in self._cluster.nodes:

@@ -24,6 +24,7 @@ every node has to become ready; one that does not, or whose process ends by itse
 from __future__ import annotations
 
 import contextlib
+import math
 import os
 import random
 import signal
@@ -71,6 +72,8 @@ REDISTRIBUTING_SECONDS: Final = 8.0
 """The changes of one strike go on long enough to meet the next two or three."""
 OVERTIME_SECONDS_MAX: Final = 150.0
 """A run goes on for so long after its end while a wanted effect is missing."""
+HURRY_SECONDS: Final = (0.4, 0.1)
+"""Clients that pause between their steps do not do so just before a strike, and just after it."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,19 +142,32 @@ class Nemesis:
     """Set if the run has to show that each fault had its effect."""
     partial: PartialFaults | None = None
     """Set if the run has such faults."""
+    strikes_min: int = 0
+    """It goes on past its time until so many have struck."""
+    ended_at: float = 0.0
+    """When the last fault was over, monotonic."""
+    _next_at: float = math.inf
     _changing: dict[Kind, Thread] = field(default_factory=dict)
 
     def run(self, plan: Iterator[Strike], until: float, is_over: Event) -> None:
         """Strike until a monotonic time, or until told; leaves everything healed and ready."""
         self._strike(plan, until, is_over)
+        self._next_at = math.inf
         for thread in self._changing.values():
             thread.join()
+        self.ended_at = time.monotonic()
+
+    @property
+    def is_striking(self) -> bool:
+        """Tell whether a strike is about to begin, or has just begun."""
+        now, (before, after) = time.monotonic(), HURRY_SECONDS
+        return now > self._next_at - before or any(now < at + after for at, _ in self.struck[-1:])
 
     def _is_time_up(self, until: float) -> bool:
         if self.effects is not None:
             self.effects.look()
             until += OVERTIME_SECONDS_MAX if self.effects.missing else 0
-        return time.monotonic() >= until
+        return time.monotonic() >= until and len(self.struck) >= self.strikes_min
 
     def _note(self, strike: Strike) -> None:
         if self.effects is not None:
@@ -159,11 +175,16 @@ class Nemesis:
 
     def _strike(self, plan: Iterator[Strike], until: float, is_over: Event) -> None:
         for strike in plan:
+            is_overtime = time.monotonic() >= until
+            if is_overtime and self.effects is not None and self.effects.can_skip(strike.kind):
+                continue
             try:
+                self._next_at = time.monotonic() + strike.calm_seconds
                 if is_over.wait(strike.calm_seconds) or self.findings or self._is_time_up(until):
                     return
                 victim = self._victim(strike)
                 self.struck.append((time.monotonic(), strike))
+                self._next_at = math.inf
                 match strike.kind:
                     case "kill":
                         self._kill(strike, victim)

@@ -21,6 +21,7 @@ from __future__ import annotations
 import argparse
 import asyncio
 import contextlib
+import random
 import sys
 import tempfile
 import threading
@@ -82,7 +83,19 @@ READY_SECONDS: Final = 60.0
 REPLICA_SECONDS_MAX: Final = 30.0
 """How long after the last fault all replicas have to be the same."""
 WRITING_SECONDS_MAX: Final = 45.0
-"""How long a run goes on past its time to reach ``Plan.writes_min``."""
+"""How long a run goes on past its time and its faults to reach ``Plan.writes_min``."""
+PAUSE_STEP_SECONDS: Final = 0.1
+_INTEGER_ARRAY: Final = {
+    "oid": 1007,
+    "ns": "pg_catalog",
+    "name": "_int4",
+    "kind": b"b",
+    "basetype": None,
+    "elemtype": 23,
+    "elemdelim": b",",
+    "range_subtype": None,
+    "attrtypoids": None,
+}
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -95,6 +108,10 @@ class Plan:
     seed: int
     writes_min: int = 0
     """On a busy machine the clients go on past ``seconds``, until so many writes are acknowledged."""
+    strikes_min: int = 0
+    """The run goes on past ``seconds`` until so many faults have struck."""
+    pause_seconds: float = 0.0
+    """The mean pause of a client after each step, except around the beginning of a fault."""
     nodes: int = 3
     processes: int = 1
     """Of each node."""
@@ -111,19 +128,21 @@ class Plan:
 
     def command(self) -> str:
         """Return the command that runs it again."""
-        canary = f" --checks-off {self.checks_off}" if self.checks_off else ""
+        more = f" --checks-off {self.checks_off}" if self.checks_off else ""
+        more += f" --strikes {self.strikes_min}" if self.strikes_min else ""
+        more += f" --pause {self.pause_seconds:g}" if self.pause_seconds else ""
         if self.is_on_homes or self.is_partial:
             option = "--partial" if self.is_partial else "--homes"
             return (
                 f"python -m tests.histories.run {option} --seconds {self.seconds:g}"
-                f" --seed {self.seed} --nemesis '{','.join(self.kinds) or 'none'}'{canary}"
+                f" --seed {self.seed} --nemesis '{','.join(self.kinds) or 'none'}'{more}"
             )
         return (
             f"python -m tests.histories.run --workload {self.workload} --level '{self.level}'"
             f" --seconds {self.seconds:g} --seed {self.seed} --nodes {self.nodes}"
             f" --processes {self.processes}"
             f" --num-groups {self.num_groups} --replication-factor {self.replication_factor}"
-            f" --nemesis {','.join(self.kinds) or 'none'}{canary}"
+            f" --nemesis {','.join(self.kinds) or 'none'}{more}"
         )
 
 
@@ -154,6 +173,15 @@ def partial_plans(
     bank = replace(plans[0], workload=Bank.name, level="serializable", is_on_homes=False)
     elections = replace(plans[0], workload=LockElection.name)
     return [replace(plan, is_partial=True) for plan in (*plans, bank, elections)]
+
+
+class _Client(Client):
+    """Knows ``int[]``. asyncpg would ask for it on each connection, for half a second of CPU."""
+
+    async def _connect(self, distance: int) -> bool:
+        if is_connected := await super()._connect(distance):
+            self._connection._protocol.get_settings().register_data_types([_INTEGER_ARRAY])
+        return is_connected
 
 
 @dataclass
@@ -231,7 +259,7 @@ def run_together(
     """Run plans side by side, which differ in their workloads and levels."""
     first = plans[0]
     ((group_count,),) = query(cluster.nodes[0], "SELECT max(group_id) FROM [SHOW ROUTING]")
-    nemesis = Nemesis(cluster, group_count, first.processes)
+    nemesis = Nemesis(cluster, group_count, first.processes, strikes_min=first.strikes_min)
     nemesis.effects = Effects(cluster, first.kinds) if first.is_on_homes else None
     if nemesis.effects is not None and first.is_partial:
         nemesis.partial = PartialFaults(cluster, nemesis.effects.counts)
@@ -271,14 +299,22 @@ async def _run(cluster: ClusterProcess, reports: list[Report], faults: Iterator[
 
     def has_time(report: Report) -> bool:
         is_short = len(report.record.acknowledged_at) < report.plan.writes_min
-        return time.monotonic() < until + is_short * WRITING_SECONDS_MAX
+        end = max(until, nemesis.ended_at) + WRITING_SECONDS_MAX if is_short else until
+        return time.monotonic() < end
+
+    async def pause(seconds: float) -> None:
+        for _ in range(round(seconds / PAUSE_STEP_SECONDS)):
+            if nemesis.is_striking or striking.done():
+                return
+            await asyncio.sleep(PAUSE_STEP_SECONDS)
 
     async def work(report: Report, number: int) -> None:
         plan = report.plan
-        client = Client(cluster, report.record, plan.level, plan.seed, number, report.schema)
+        client = _Client(cluster, report.record, plan.level, plan.seed, number, report.schema)
         try:
             while (has_time(report) and not nemesis.findings) or not striking.done():
                 await report.workload.step(client)
+                await pause(plan.pause_seconds * random.uniform(0, 2))
         finally:
             client.close()
         report.ended_at = time.monotonic()
@@ -304,7 +340,7 @@ async def _prepare(cluster: ClusterProcess, report: Report, number: int) -> Clie
     """Make a workload's tables; returns a client whose statements are not counted."""
     plan, workload = report.plan, report.workload
     record = Record(workload.expected)
-    reader = Client(cluster, record, plan.level, plan.seed, number, report.schema)
+    reader = _Client(cluster, record, plan.level, plan.seed, number, report.schema)
     if plan.is_on_homes:
         await reader.until_done("SET nodedb.distribution = 'home'")
     await reader.until_done(f"CREATE SCHEMA IF NOT EXISTS {report.schema}")
@@ -398,6 +434,8 @@ def main() -> int:
     parser.add_argument("--workload", choices=[*WORKLOADS, "all"], nargs="+", default=["all"])
     parser.add_argument("--level", choices=LEVELS, help="default: all that the workload knows")
     parser.add_argument("--seconds", type=float, default=60.0, help="per workload and level")
+    parser.add_argument("--strikes", type=int, default=0, help="go on until so many have struck")
+    parser.add_argument("--pause", type=float, default=0.0, help="mean seconds between steps")
     parser.add_argument("--seed", type=int, default=int(time.time()))
     parser.add_argument("--nodes", type=int, default=3)
     parser.add_argument("--processes", type=int, default=1, help="of each node")
@@ -419,9 +457,11 @@ def main() -> int:
         arguments.nemesis = KINDS_OF_PARTIAL if arguments.partial else usual
     if not arguments.partial and set(arguments.nemesis) & set(PARTIAL_KINDS):
         parser.error("these faults need --partial")
+    pace = {"strikes_min": arguments.strikes, "pause_seconds": arguments.pause}
     if arguments.homes or arguments.partial:
         wanted = arguments.seconds, arguments.seed, arguments.nemesis, arguments.checks_off
-        return _run_and_print((partial_plans if arguments.partial else plans_on_homes)(*wanted))
+        plans = (partial_plans if arguments.partial else plans_on_homes)(*wanted)
+        return _run_and_print([replace(plan, **pace) for plan in plans])
     chosen = [
         (name, level)
         for name in (WORKLOADS if "all" in arguments.workload else arguments.workload)
@@ -439,6 +479,7 @@ def main() -> int:
             replication_factor=arguments.replication_factor,
             kinds=arguments.nemesis,
             checks_off=arguments.checks_off,
+            **pace,
         )
         for name, level in (
             TOGETHER if arguments.together and "all" in arguments.workload else chosen

@@ -189,6 +189,11 @@ def clears_only_a_beginning():
     _replace("kv.group", "DataGroup.collect", make)
 
 
+def keeps_a_short_log():
+    """A replica that has missed a few hundred entries needs a snapshot."""
+    _replace("kv.replication.log_retention", "KEPT_ENTRIES", lambda _: 20)
+
+
 def has_sixteen_homes():
     _replace("session.statements.ddl.homes", "HOMES_MAX", lambda _: 16)
 
