@@ -29,13 +29,18 @@ def shared_node(serve: Serve, tmp_path_factory: pytest.TempPathFactory) -> Itera
         yield node
 
 
-@pytest.fixture
-def node(shared_node: SqlServer) -> Iterator[SqlServer]:
-    """The shared node with no schema but an empty public; its connections are closed after."""
-    with shared_node.connect() as connection:
+def empty_schemas(server: SqlServer) -> None:
+    """Leave the database ``nodedb`` with no schema but an empty public."""
+    with server.connect() as connection:
         for (name,) in connection.execute(USERS_SCHEMAS).fetchall():
             connection.execute(f"DROP SCHEMA {name} CASCADE")
         connection.execute("CREATE SCHEMA public")
+
+
+@pytest.fixture
+def node(shared_node: SqlServer) -> Iterator[SqlServer]:
+    """The shared node with no schema but an empty public; its connections are closed after."""
+    empty_schemas(shared_node)
     yield shared_node
     shared_node.close_connections()
 

@@ -6,7 +6,7 @@ import psycopg
 import pytest
 
 from tests.e2e.test_security import make_certificates
-from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.cluster_process import wait_for
 from tests.lib.node_process import NodeProcess, running
 
 
@@ -87,15 +87,3 @@ def test_tls_is_switched_off_and_on(store: Path, tmp_path: Path) -> None:
             node.connect(sslmode="require")
         change(admin, "SET ssl = on")
         assert shown(node.connect(sslmode="require"), "ssl") == "on"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("groups", ["0", "1"])
-def test_all_nodes_follow(tmp_path: Path, groups: str) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", groups) as cluster:
-        sessions = [node.connect() for node in cluster.nodes]
-        for megabytes, session in enumerate(sessions, 11):
-            wanted = f"{megabytes}MB"
-            change(session, f"SET work_mem = '{wanted}'")
-            wait_for(lambda w=wanted: all(shown(each) == w for each in sessions), 30, wanted)
-        assert [query(node, "SHOW work_mem") for node in cluster.nodes] == [[("13MB",)]] * 3

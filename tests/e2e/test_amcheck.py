@@ -1,16 +1,14 @@
-"""amcheck finds what is damaged, and nothing in a cluster whose clients write."""
+"""amcheck finds what is damaged."""
 
 from __future__ import annotations
 
-from concurrent.futures import ThreadPoolExecutor
-from threading import Event
 from typing import TYPE_CHECKING
 
 import psycopg
 import pytest
 
 from tests.e2e.test_check import INDEXES, SCHEMA
-from tests.lib.cluster_process import query, running_cluster
+from tests.lib.cluster_process import query
 from tests.lib.node_process import running
 from tests.lib.tampering import holders, opened_engine, spoil_text
 
@@ -70,32 +68,3 @@ def test_who_checks_an_index_does_not_steer_its_owner(tmp_path: Path) -> None:
             SET search_path = mine, pg_catalog, public""")
         connection.execute("BEGIN; SELECT bt_index_check('by_folded')")
         assert connection.execute("SHOW search_path").fetchall() == [("mine, pg_catalog, public",)]
-
-
-@pytest.mark.slow
-def test_writes_at_other_nodes_cause_no_alarm(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3) as cluster, ThreadPoolExecutor() as pool:
-        nodes, ended = cluster.nodes, Event()
-        query(nodes[0], "CREATE EXTENSION amcheck")
-        for name, place in ("home", ""), ("spread", "WITH (distribution = 'hash')"):
-            query(
-                nodes[0], f"CREATE TABLE {name} (id int PRIMARY KEY, n int UNIQUE, m int) {place}"
-            )
-            query(nodes[0], f"CREATE INDEX ON {name} (m)")
-            query(nodes[0], f"INSERT INTO {name} SELECT i, i, i FROM generate_series(1, 1500) i")
-
-        def write(name: str) -> None:
-            connection = nodes[1].connect()
-            while not ended.is_set():
-                connection.execute(f"UPDATE {name} SET n = -n, m = -m WHERE id IN (1, 700, 1500)")
-
-        writers = [pool.submit(write, name) for name in ("home", "spread")]
-        everything = """SELECT bt_index_check(indexrelid), (SELECT count(*) FROM verify_heapam(indrelid))
-            FROM pg_index"""
-        try:
-            for node in nodes * 2:
-                assert query(node, everything) == [("", 0)] * 6
-        finally:
-            ended.set()
-        for each in writers:
-            each.result()

@@ -650,12 +650,12 @@ def test_replication_takes_no_connection_of_its_role_and_ends_with_its_rights(so
         target.status("error IS NULL")
 
 
-@pytest.mark.slow
-def test_tables_are_copied_and_followed_under_pgbench(source, target):
+@pytest.mark.parametrize("seconds", [2, pytest.param(10, marks=pytest.mark.slow)])
+def test_tables_are_copied_and_followed_under_pgbench(source, target, seconds):
     pgbench = find_program("pgbench")
     subprocess.run([pgbench, "-iq", source.dsn], check=True)
     subprocess.run([pgbench, "-i", "-Itp", target.dsn], check=True)
-    with subprocess.Popen([pgbench, "-n", "-c2", "-R500", "-T10", source.dsn]):
+    with subprocess.Popen([pgbench, "-n", "-c2", "-R500", f"-T{seconds}", source.dsn]):
         follow(source, target)
     tables = "accounts", "branches", "tellers", "history"
     assert_equal(source, target, *(f"pgbench_{name}" for name in tables))

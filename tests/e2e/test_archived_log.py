@@ -370,7 +370,7 @@ def test_the_log_is_for_superusers_and_checks_what_it_is_asked(archived: Archive
         client.run("SELECT pg_drop_replication_slot('taken')")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("restart_count", [1, 3])
 def test_a_store_that_is_put_back_to_an_older_copy_begins_another_line(
     tmp_path: Path, restart_count: int
@@ -403,7 +403,6 @@ def test_a_store_that_is_put_back_to_an_older_copy_begins_another_line(
         archived.archiver.close()
 
 
-@pytest.mark.slow
 def test_a_slot_that_keeps_too_much_is_lost_and_the_log_begins_anew(tmp_path: Path) -> None:
     with running(tmp_path / "store", "--set", "max_slot_wal_keep_size=2") as node:
         query(node, TABLE)
@@ -420,7 +419,7 @@ def test_a_slot_that_keeps_too_much_is_lost_and_the_log_begins_anew(tmp_path: Pa
         archived.archiver.close()
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("is_cluster", [False, True])
 def test_a_disk_that_the_slot_has_filled_is_freed_by_archiving(
     tmp_path: Path, is_cluster: bool
@@ -451,7 +450,7 @@ def test_a_disk_that_the_slot_has_filled_is_freed_by_archiving(
     assert archived.compare_all() == 2
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("size", "groups"), [(0, 0), (3, 1), (3, 2)])
 def test_no_moment_has_a_definition_without_its_rows(
     tmp_path: Path, size: int, groups: int
@@ -483,7 +482,6 @@ def test_no_moment_has_a_definition_without_its_rows(
             assert len(values(archived, timestamp)) == 100
 
 
-@pytest.mark.slow
 def test_a_long_backlog_is_cut_between_commits(archived: Archived) -> None:
     for _ in range(8):
         query(archived.nodes[0], MEGABYTE.replace("100)", "1000)"))
@@ -495,7 +493,7 @@ def test_a_long_backlog_is_cut_between_commits(archived: Archived) -> None:
     assert archived.compare_all() == 1
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("groups", ["", "1"])
 def test_a_disk_without_a_free_byte_is_still_backed_up_and_archived(
     tmp_path: Path, groups: str

@@ -18,6 +18,8 @@ from nodedb.cli.backup.files import BackupReader
 from nodedb.cli.backup.restore_staged import Restore
 from tests.e2e.test_ddl_dump import dump
 from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.forked_commands import run_forked
+from tests.lib.forking import NodeParents
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 
 if TYPE_CHECKING:
@@ -119,15 +121,21 @@ def url_of(node: NodeProcess) -> str:
     return f"postgresql://nodedb@{node.host}:{node.port}/nodedb"
 
 
+def _run(arguments: list[str]) -> subprocess.CompletedProcess[str]:
+    """Fork the command, except in the tests of upgrades, where each node has its own parents."""
+    may_fork = isinstance(NodeProcess.parents, NodeParents)
+    return (run_forked if may_fork else run_to_end)(arguments)
+
+
 def back_up(node: NodeProcess, directory: Path) -> str:
-    done = run_to_end(["backup", "--url", url_of(node), str(directory)])
+    done = _run(["backup", "--url", url_of(node), str(directory)])
     assert done.returncode == 0, done.stderr
-    assert run_to_end(["backup", "verify", str(directory)]).returncode == 0
+    assert _run(["backup", "verify", str(directory)]).returncode == 0
     return done.stdout
 
 
 def restore(node: NodeProcess, directory: Path, *more: str) -> None:
-    done = run_to_end(["restore", "--url", url_of(node), str(directory), *more])
+    done = _run(["restore", "--url", url_of(node), str(directory), *more])
     assert done.returncode == 0, done.stderr
 
 
@@ -176,14 +184,13 @@ def backup(source: NodeProcess, tmp_path_factory: pytest.TempPathFactory) -> Pat
     return directory
 
 
-@pytest.mark.slow
 @needs_pg_dump
 @pytest.mark.parametrize("groups", ["3", pytest.param("1", marks=pytest.mark.slow)])
 def test_one_node_to_three_and_back_under_load(
     source: NodeProcess, backup: Path, tmp_path: Path, groups: str
 ) -> None:
     """By way of a node that does not lead; the rows of the cluster are in several data groups."""
-    with running_cluster(tmp_path, 3, "--num-groups", "3") as cluster:
+    with running_cluster(tmp_path, 3, "--num-groups", groups) as cluster:
         leader = cluster.leader()
         follower = next(node for node in cluster.nodes if node is not leader)
         restore(follower, backup)
@@ -299,14 +306,14 @@ def test_an_interrupted_restore_goes_on(
     assert query(node, "SELECT 1 FROM pg_database WHERE datname = 'another'") == []
 
 
-@pytest.mark.slow
-def test_a_node_is_killed_during_backup_and_restore(tmp_path: Path) -> None:
+@pytest.mark.parametrize("count", [30_000, pytest.param(200_000, marks=pytest.mark.slow)])
+def test_a_node_is_killed_during_backup_and_restore(tmp_path: Path, count: int) -> None:
     """No backup is left of the one; the other waits for the node and goes on."""
     target = tmp_path / "backup"
     unfinished = tmp_path / "backup.incomplete" / "rows"
     with running(tmp_path / "store") as node:
         query(
-            node, "CREATE TABLE t AS SELECT g, repeat('x', 900) FROM generate_series(1, 200000) g"
+            node, f"CREATE TABLE t AS SELECT g, repeat('x', 900) FROM generate_series(1, {count}) g"
         )
         with begun("backup", "--url", url_of(node), str(target)) as command:
             wait_for(lambda: unfinished.exists() and any(unfinished.iterdir()), 30, "first rows")
@@ -326,11 +333,11 @@ def test_a_node_is_killed_during_backup_and_restore(tmp_path: Path) -> None:
             node.start()
             assert command.communicate()[1] == ""
             assert command.returncode == 0
-        assert query(node, "SELECT count(*), sum(g) FROM t") == [(200000, 20000100000)]
+        assert query(node, "SELECT count(*), sum(g) FROM t") == [(count, count * (count + 1) // 2)]
 
 
-@pytest.mark.slow
-def test_a_backup_outlasts_its_leader(tmp_path: Path) -> None:
+@pytest.mark.parametrize("count", [4000, pytest.param(20_000, marks=pytest.mark.slow)])
+def test_a_backup_outlasts_its_leader(tmp_path: Path, count: int) -> None:
     target = tmp_path / "backup"
     unfinished = tmp_path / "backup.incomplete" / "rows"
     with running_cluster(tmp_path, 3, "--num-groups", "3") as cluster:
@@ -340,7 +347,7 @@ def test_a_backup_outlasts_its_leader(tmp_path: Path) -> None:
             query(
                 follower,
                 f"CREATE TABLE t{number} AS"
-                " SELECT g, repeat('x', 900) FROM generate_series(1, 20000) g",
+                f" SELECT g, repeat('x', 900) FROM generate_series(1, {count}) g",
             )
         for _ in range(20):
             with begun("backup", "--url", url_of(follower), str(target)) as command:
@@ -357,7 +364,7 @@ def test_a_backup_outlasts_its_leader(tmp_path: Path) -> None:
         else:
             pytest.fail("no backup could be stopped before its end")
         assert command.returncode == 0, complaint
-        assert "5 tables, 100,000 rows" in said
+        assert f"5 tables, {5 * count:,} rows" in said
     assert BackupReader(target).faults() == []
 
 

@@ -50,7 +50,6 @@ ALTER TABLE log ADD CHECK (pg_temp.one() > 0);
 """
 
 
-@pytest.mark.slow
 @needs_pg_dump
 def test_programs_are_restored_beside_their_originals(tmp_path: Path) -> None:
     with running(tmp_path / "store") as node:
@@ -96,7 +95,6 @@ ALTER FOREIGN TABLE old ALTER year OPTIONS (name 'Year');
 """
 
 
-@pytest.mark.slow
 @needs_pg_dump
 def test_foreign_data_is_restored_and_copied(tmp_path: Path) -> None:
     with running(tmp_path / "store") as node, node.connect() as connection:

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import io
 import json
 import os
 import subprocess
 import threading
+from contextlib import redirect_stderr, redirect_stdout
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -15,9 +17,10 @@ from nodedb.backup.lease import reading
 from nodedb.backup.repository import Repository
 from nodedb.backup.taking import cluster_of, take_backup
 from nodedb.cli.backup.command import connect
+from nodedb.cli.main import main
 from tests.e2e.test_backup import url_of
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
-from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
+from tests.lib.node_process import NODEDB, NodeProcess, running
 from tests.lib.object_store import ENVIRONMENT, FaultyProxy, S3Server, running_s3
 
 if TYPE_CHECKING:
@@ -52,11 +55,14 @@ def s3() -> Iterator[S3Server]:
 
 
 def command(*arguments: str, status: int = 0) -> str:
-    done = run_to_end(arguments, timeout=150)
-    assert done.returncode == status, done.stdout + done.stderr
-    assert "Traceback" not in done.stderr
-    assert ENVIRONMENT["AWS_SECRET_ACCESS_KEY"] not in done.stdout + done.stderr
-    return done.stdout + done.stderr
+    """Run it in this process, which has imported S3's client already; returns what it says."""
+    with redirect_stdout(io.StringIO()) as output, redirect_stderr(output):
+        returned = main(arguments)
+    said = output.getvalue()
+    assert returned == status, said
+    assert "Traceback" not in said
+    assert ENVIRONMENT["AWS_SECRET_ACCESS_KEY"] not in said
+    return said
 
 
 def contents(node: NodeProcess, database: str = "nodedb") -> dict[str, list[Any]]:
@@ -68,7 +74,6 @@ def contents(node: NodeProcess, database: str = "nodedb") -> dict[str, list[Any]
         }
 
 
-@pytest.mark.slow
 def test_an_encrypted_incremental_backup_in_an_object_store_is_restored(
     s3: S3Server, node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -109,7 +114,6 @@ def test_an_encrypted_incremental_backup_in_an_object_store_is_restored(
         assert query(target, "SELECT nextval('customer_id_seq')")[0][0] > 3001
 
 
-@pytest.mark.slow
 def test_a_store_that_fails_amid_backup_and_restore(s3: S3Server, tmp_path: Path) -> None:
     bucket = s3.new_bucket()
     with FaultyProxy(s3.port) as proxy, running(tmp_path / "store") as node:
@@ -152,7 +156,6 @@ def test_a_store_that_fails_amid_backup_and_restore(s3: S3Server, tmp_path: Path
         assert contents(node, "again") == contents(node)
 
 
-@pytest.mark.slow
 def test_any_node_of_a_cluster_goes_on_with_the_series(tmp_path: Path) -> None:
     secret = make_key_file(tmp_path / "key")
     with running_cluster(tmp_path, 3, "--num-groups", "3") as cluster:
@@ -174,7 +177,6 @@ def test_any_node_of_a_cluster_goes_on_with_the_series(tmp_path: Path) -> None:
             assert kind in command("backup", "--repository", str(tmp_path / "new"), *where)
 
 
-@pytest.mark.slow
 def test_a_node_that_bootstraps_a_cluster_keeps_its_repository(tmp_path: Path) -> None:
     cluster = ClusterProcess(tmp_path, 1)
     (member,) = cluster.nodes
@@ -190,7 +192,6 @@ def test_a_node_that_bootstraps_a_cluster_keeps_its_repository(tmp_path: Path) -
         cluster.close()
 
 
-@pytest.mark.slow
 def test_list_plan_verify_and_prune_know_the_log(tmp_path: Path) -> None:
     folder = tmp_path / "r"
     with running(tmp_path / "store") as node:

@@ -142,6 +142,7 @@ def test_a_bad_extended_message_skips_to_sync(
     target.check()
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     "nesting", ["(", "NOT (", "- (", "(SELECT ", "CASE WHEN true THEN ", "abs("]
 )

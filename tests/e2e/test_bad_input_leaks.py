@@ -67,17 +67,16 @@ def _reset(target: Target, pieces: list[bytes]) -> None:
     client.close()
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("factor", COUNTS)
-def test_statements(target: Target, factor: int) -> None:
+@pytest.mark.parametrize("rounds", [2, pytest.param(200, marks=pytest.mark.slow)])
+def test_statements(target: Target, rounds: int) -> None:
     """100,000 statements in the long run, half of them with a text never seen before."""
     per_connection = 500
     with nothing_left(target):
-        for round_number in range(20 * factor):
+        for round_number in range(rounds):
             texts = []
             for number in range(per_connection // 2):
                 # A text that the short run has sent would count as repeated, and fill more caches.
-                serial = (1000 * factor + round_number) * per_connection + number
+                serial = (1000 * rounds + round_number) * per_connection + number
                 texts.append(query(f"select v as c{serial} from fuzz_t where id = {serial % 100}"))
                 texts.append(
                     query(f"update fuzz_t set v = '{serial}' where id = {serial % 100 + 1}")

@@ -106,7 +106,6 @@ def test_a_failing_expression_costs_only_its_index(own_node: NodeProcess) -> Non
     ]
 
 
-@pytest.mark.slow
 def test_an_endless_expression_costs_only_its_index(own_node: NodeProcess) -> None:
     function = "CREATE OR REPLACE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS"
     query(

@@ -74,6 +74,7 @@ def refuses(url: str) -> bool:
     return False
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("count", [1, 3])
 def test_a_demo_serves_and_leaves_nothing_behind(count: int) -> None:
     demo = DemoProcess("--nodes", str(count))

@@ -189,7 +189,6 @@ def test_formats(accounts: NodeProcess) -> None:
     assert csv == "id,name,balance\n1,alice,10.50\n30,日本,\n"
 
 
-@pytest.mark.slow
 def test_lists(accounts: NodeProcess) -> None:
     run_sql(accounts, "-c", "CREATE VIEW rich AS SELECT * FROM account WHERE balance > 100")
     tables = run_sql(accounts, script="\\dt").stdout

@@ -8,7 +8,11 @@ import pytest
 
 from bench.cliffs import tables
 from bench.cliffs.__main__ import main
-from bench.cliffs.statements import all_statements
+from bench.cliffs.clients import TIMED_OUT
+from bench.cliffs.comparison import Comparison
+from bench.cliffs.report import failures
+from bench.cliffs.statements import Statement, all_statements
+from tests.fuzz.plans import Reading
 from tests.lib import postgres_18
 
 pytestmark = pytest.mark.distribution("auto")
@@ -21,10 +25,23 @@ def test_there_are_enough_different_statements() -> None:
     assert min(sources[orm] for orm in ("django", "sqlalchemy", "activerecord")) >= 150
 
 
+def test_a_verdict_follows_the_answers_and_the_rows_read() -> None:
+    def verdict(answer: object, rows_read: int) -> list[str]:
+        ours, theirs = Reading(answer, rows_read), Reading("right", 80)
+        return failures([Comparison(Statement("django.one", "SELECT 1"), ours, theirs)])
+
+    assert verdict("right", 800) == []
+    assert verdict("other", 800) == ["1 answers are wrong"]
+    for (said,) in (verdict("right", 801), verdict(TIMED_OUT, 0)):
+        assert said.endswith("of the statements are cliffs")
+
+
+@pytest.mark.soak
 @pytest.mark.skipif(postgres_18.BINARIES is None, reason="PostgreSQL 18 is not installed")
 def test_a_missing_index_and_a_changed_row_are_found(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
+    """The small test is ``test_a_verdict_follows_the_answers_and_the_rows_read``."""
     fill = tables.fill
 
     def fill_with_faults(connection: psycopg.Connection) -> None:

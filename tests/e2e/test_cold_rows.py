@@ -77,6 +77,7 @@ def test_a_scan_reads_its_table_once(node):
     assert reads.byte_count <= 1.5 * size
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("name", CASES)
 def test_the_loop_does_not_wait(node, name):
     text, count = CASES[name]
@@ -119,6 +120,7 @@ def test_a_wait_for_the_disk_ends_at_a_time_limit(node):
         connection.execute("SELECT FROM large WHERE id = 70000")
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("opening", ["", "BEGIN", "BEGIN ISOLATION LEVEL REPEATABLE READ"])
 def test_a_prepared_read_that_waits_for_the_disk_can_be_cancelled(node, opening):
     connection, other = node.connect(), node.connect()

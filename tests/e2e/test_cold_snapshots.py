@@ -27,6 +27,7 @@ def old(node):
     return reader
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("name", READS)
 def test_replaced_versions_are_fetched(node, old, name):
     lose_pages([node])

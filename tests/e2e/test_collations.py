@@ -59,7 +59,6 @@ def check(node: NodeProcess, database: str = "shop") -> None:
 
 
 @needs_pg_dump
-@pytest.mark.slow
 def test_answers_stay(tmp_path: Path) -> None:
     with running(tmp_path / "one", groups="3") as node, node.connect() as connection:
         connection.execute(f"CREATE DATABASE shop {GERMAN}")

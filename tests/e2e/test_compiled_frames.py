@@ -43,8 +43,7 @@ STATEMENTS = (
 )
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("groups", ["", "3"])
+@pytest.mark.parametrize("groups", [pytest.param("", marks=pytest.mark.slow), "3"])
 def test_compiled_code_neither_calls_nor_is_called_by_sql(tmp_path: Path, groups: str) -> None:
     with running(tmp_path / "store", program=PROGRAM, groups=groups) as node:
         with psycopg.connect(node.dsn(), autocommit=True, prepare_threshold=0) as connection:

@@ -53,8 +53,9 @@ class Writer(threading.Thread):
             self.error = error
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_a_crowd_ends_no_node(tmp_path: Path) -> None:
+    """The small test is ``test_silent_connections_take_nothing_from_the_log``."""
     seed = random.randrange(1 << 32)
     print("seed", seed)
     source = random.Random(seed)

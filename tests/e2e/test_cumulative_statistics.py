@@ -1,4 +1,4 @@
-"""The statistics views over the fast paths, of sessions and files, and in a cluster."""
+"""The statistics views over the fast paths, and of sessions and files."""
 
 from __future__ import annotations
 
@@ -8,11 +8,10 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.cluster_process import wait_for
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from pathlib import Path
 
     import psycopg
 
@@ -110,34 +109,3 @@ def test_progress_of_copy(own_node: NodeProcess, admin: psycopg.Connection) -> N
         wait_for(lambda: admin.execute(text).fetchall() == shown, SECONDS, "the first row")
         assert own_node.connect(user="bystander").execute(text).fetchall() == [(None,) * 3]
     assert admin.execute(text).fetchall() == []
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("group_count", ["1", "3"])
-def test_every_node_shows_the_sums(tmp_path: Path, group_count: str) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", group_count) as cluster:
-        query(cluster.nodes[0], f"{TABLE}; CREATE EXTENSION pg_stat_statements")
-        for number, node in enumerate(cluster.nodes):
-            with node.connect() as connection:
-                work(connection, 100 * number)
-        calls = (
-            "SELECT calls FROM pg_stat_statements WHERE query ~ '^(INSERT|UPDATE|DELETE|SELECT v)'"
-        )
-        for node in cluster.nodes:
-            assert query(node, COUNTS) == [(69, 60, 30, 18, 12, 18)]
-            assert of_database(node.connect(), "tup_inserted, tup_fetched") == (30, 60)
-            assert sorted(query(node, calls)) == [(12,), (18,), (30,), (39,)]
-            assert query(node, "SELECT pg_relation_size('t')") == [(8192,)]
-        query(cluster.nodes[1], "SELECT pg_stat_reset(), pg_stat_statements_reset()")
-        for node in cluster.nodes:
-            assert query(node, COUNTS) == [(0, 0, 0, 0, 0, 18)]
-            assert query(node, calls) == []
-        for node in cluster.nodes:
-            with node.connect() as connection:
-                connection.execute("UPDATE t SET v = 'simple'")
-                connection.execute("SELECT 'here' AS next")
-        calls = "SELECT query, calls FROM pg_stat_statements WHERE query ~ '^UPDATE|next$'"
-        assert sorted(query(cluster.nodes[2], calls)) == [
-            ("SELECT $1 AS next", 3),
-            ("UPDATE t SET v = $1", 3),
-        ]

@@ -260,6 +260,7 @@ class Model:
 EXCLUSIVE = ("row", "scanned row", "select for update", "advisory", "table")
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("seed", range(6))
 def test_random_graphs_have_the_victims_of_a_model(
     node: NodeProcess, tables: None, seed: int

@@ -110,7 +110,6 @@ def test_a_view_of_it(table: psycopg.Connection, what: str) -> None:
         assert table.execute(shown[0]).fetchall() == rows
 
 
-@pytest.mark.slow
 def test_65535_parameters(standalone: NodeProcess) -> None:
     """On a busy machine this stalls a node for so long that a cluster would take it for hung."""
     table = standalone.connect()
@@ -133,6 +132,7 @@ def test_a_table_of_1600_columns(table: psycopg.Connection) -> None:
         table.execute("ALTER TABLE wide ADD more int")
 
 
+@pytest.mark.sample(7)
 @pytest.mark.parametrize("count", [2_500, 20_000])
 @pytest.mark.parametrize(
     ("before", "value", "after"),

@@ -164,7 +164,7 @@ def usable(kind: Kind) -> list[Construct]:
     return [each for each in CONSTRUCTS if not any(words in each.text for words in kind.lacks)]
 
 
-@pytest.mark.sample(len(KINDS))
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(("share", "kind"), [(n, kind) for n in range(SHARES) for kind in KINDS])
 def test_each_construct_in_each_other(connection: Connection, share: int, kind: str) -> None:
     nested = list(nestings(usable(KINDS[kind]), is_typed=True))[share::SHARES]

@@ -91,7 +91,6 @@ def nodes_of(folder: Path, size: int, *flags: str) -> Iterator[list[NodeProcess]
             yield cluster.nodes
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(3 * PATIENCE_SECONDS)
 @pytest.mark.parametrize("size", [1, pytest.param(3, marks=pytest.mark.slow)], ids=["alone", "three"])
 def test_a_dropped_table_is_back_as_of_the_second_before(tmp_path: Path, size: int) -> None:

@@ -85,7 +85,6 @@ def test_the_recipe_for_pytest_django(tmp_path: Path) -> None:
     assert "4 passed in" in report, "without warnings"
 
 
-@pytest.mark.slow
 def test_in_parallel_workers(tmp_path: Path) -> None:
     (tmp_path / "test_shop.py").write_text(EXAMPLES["test_shop.py"])
     assert "4 passed" in python(tmp_path, *PYTEST, "-n", "2", "--dist", "each")
@@ -132,7 +131,6 @@ def test_threads_get_databases_of_their_own_and_strangers_none() -> None:
         connection.close()
 
 
-@pytest.mark.slow
 def test_a_store_keeps_its_rows_and_has_one_node(store: Path) -> None:
     with nodedb.start(store) as node:
         connection = psycopg.connect(node.url, autocommit=True)

@@ -190,7 +190,6 @@ def test_an_importer_lists_the_definitions_of_the_snapshot(sessions: Sessions) -
     writer.execute("DROP TABLE later")
 
 
-@pytest.mark.slow
 def test_versions_are_kept_for_a_snapshot_that_nobody_reads_yet(tmp_path: Path) -> None:
     with running(tmp_path / "store", "--gc-ttl-seconds", "1") as node:
         exporter, importer, writer = (node.connect() for _ in range(3))

@@ -63,7 +63,6 @@ def check_objects(connection: psycopg.Connection) -> None:
         assert raised.value.sqlstate == sqlstate
 
 
-@pytest.mark.slow
 @needs_pg_dump
 def test_dump_backup_and_restart(tmp_path: Path) -> None:
     with running(tmp_path / "store") as node:

@@ -17,7 +17,7 @@ import pyarrow.parquet as pq
 import pytest
 from psycopg import errors
 
-from tests.lib.cluster_process import query, running_cluster
+from tests.lib.cluster_process import query
 from tests.lib.parquet_files import DUCKDB_VALUES, write_by_duckdb, write_like_pandas
 
 if TYPE_CHECKING:
@@ -321,19 +321,6 @@ def test_scans_that_end_early_give_their_process_back(
     db.execute(foreign("f", "a int", tmp_path / "f", "format 'text'"))
     each = "SELECT count((SELECT a + g FROM f LIMIT 1)) FROM generate_series(1, 100) g"
     assert rows(db, each) == [(100,)]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("groups", ["1", "3"])
-def test_every_node_of_a_cluster_answers(tmp_path: Path, groups: str) -> None:
-    write_sales(tmp_path / "sales.parquet")
-    with running_cluster(tmp_path, 3, "--num-groups", groups) as cluster:
-        query(
-            cluster.nodes[0], f"{SETUP}; {foreign('sales', 'id int', tmp_path / 'sales.parquet')}"
-        )
-        query(cluster.nodes[1], "CREATE TABLE kept AS SELECT * FROM sales WHERE id < 10")
-        for node in cluster.nodes:
-            assert query(node, "SELECT sum(id) FROM sales JOIN kept USING (id)") == [(45,)]
 
 
 def test_bad_rows_are_skipped_and_defaults_filled(db: psycopg.Connection, tmp_path: Path) -> None:

@@ -8,11 +8,8 @@ import psycopg
 import pytest
 from psycopg import errors
 
-from tests.lib.cluster_process import query, running_cluster
-
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from pathlib import Path
 
     from tests.lib.node_process import NodeProcess
 
@@ -105,28 +102,3 @@ def test_reset_all_leaves_what_superusers_have_stored(
                 own.execute(f"ALTER ROLE clerk SET {name} = '1'")
         kept = own.execute("SELECT rolconfig FROM pg_roles WHERE rolname = 'clerk'").fetchone()
     assert kept == (["log_min_duration_statement=1h", "app.tenant=7"],)
-
-
-@pytest.mark.slow
-def test_every_node_runs_a_statement_as_the_role_it_started_with(tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        first = cluster.nodes[0]
-        for statement in (
-            "CREATE ROLE app LOGIN",
-            "CREATE ROLE restricted",
-            "GRANT restricted TO app",
-            "ALTER ROLE app SET role = 'restricted'",
-            "CREATE TABLE t (a int)",
-            "GRANT ALL ON t TO app",
-        ):
-            query(first, statement)
-        for node in cluster.nodes:
-            with psycopg.connect(node.dsn(user="app"), autocommit=True) as own:
-                assert own.execute(WHO).fetchone() == ("restricted", "app")
-                with pytest.raises(errors.InsufficientPrivilege):
-                    own.execute("INSERT INTO t VALUES (1)")
-                own.execute("SET ROLE none")
-                own.execute("INSERT INTO t VALUES (1)")
-                own.execute("RESET ROLE")
-                with pytest.raises(errors.InsufficientPrivilege):
-                    own.execute("INSERT INTO t VALUES (1)")

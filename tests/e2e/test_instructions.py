@@ -2,13 +2,17 @@
 
 import re
 
+import pytest
+
 from bench.instructions import profiles
 from bench.instructions.builds import ROOT
 
 ROW = "pgbench update, prepared"
 
 
+@pytest.mark.soak
 def test_each_node_counts_its_own_work_and_not_the_simulators(tmp_path):
+    """The small tests are in ``tests/unit/bench/test_instructions.py``."""
     folder = tmp_path / "run"
     leader, *followers = profiles.count(ROOT, 3, [ROW], folder, bytecodes=True)[ROW]
     for cost in (leader, *followers):

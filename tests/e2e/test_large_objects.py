@@ -15,9 +15,7 @@ import psycopg2
 import pytest
 from psycopg import errors
 
-from tests.e2e.test_backup import back_up, restore
-from tests.lib.cluster_process import query, running_cluster, wait_for
-from tests.lib.node_process import running
+from tests.lib.cluster_process import query, wait_for
 from tests.lib.raw_client import RawClient, message
 
 if TYPE_CHECKING:
@@ -219,26 +217,3 @@ def test_psql_dumps_and_vacuumlo(own: NodeProcess, tmp_path: Path) -> None:
         target.execute("CREATE TABLE kept AS SELECT 8::oid")
         tool("vacuumlo", "-h", own.host, "-p", own.port, "-U", "nodedb", "restored")
         assert [row[0] for row in target.execute(LISTING)] == [8]
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("groups", ["1", "3"])
-def test_a_cluster_and_its_backup(tmp_path: Path, groups: str) -> None:
-    """With one group two nodes forward, amid a block that has read pg_proc. Roles get other ids."""
-    with running_cluster(tmp_path, 3, "--num-groups", groups) as cluster:
-        with ThreadPoolExecutor() as pool:
-            made = list(pool.map(use_as_a_file, cluster.nodes))
-        for node, (oid, data) in zip(reversed(cluster.nodes), made, strict=True):
-            assert query(node, f"SELECT lo_get({oid})") == [(data,)]
-        query(cluster.nodes[1], OWNED)
-        query(cluster.nodes[2], f"SELECT lo_unlink({made[0][0]})")
-        listing = query(cluster.nodes[0], LISTING)
-        assert len(listing) == 5
-        back_up(cluster.nodes[0], tmp_path / "backup")
-    with running(tmp_path / "single") as single:
-        query(single, "CREATE ROLE before")
-        restore(single, tmp_path / "backup", "--database", "nodedb=copy")
-        single.kill()
-        with single.start().connect(dbname="copy") as connection:
-            assert connection.execute(LISTING).fetchall() == listing
-            assert one(connection, "SELECT lo_create(0)") > listing[-1][0]

@@ -48,6 +48,7 @@ def run_and_judge(
     assert Shares.of(history).committed_share >= COMMITTED_SHARE_MIN, report
 
 
+@pytest.mark.sample(3)
 @pytest.mark.timeout(60)
 @pytest.mark.parametrize(
     ("level", "shape"), [(level, shape) for level in LEVELS for shape in SHAPES[level]]
@@ -76,11 +77,12 @@ def test_level_without_its_check_is_caught(store: Path, check: str, level: Level
     pytest.fail(f"{level} without {check} looks right\n{node.log()}")
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(120)
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("seed", LONG_SEEDS)
 def test_level_shows_nothing_it_forbids_at_length(
     fresh_node: NodeProcess, level: Level, seed: int
 ) -> None:
+    """The small test is ``test_level_shows_nothing_it_forbids``."""
     run_and_judge(fresh_node, level, seed, LONG_SECONDS)

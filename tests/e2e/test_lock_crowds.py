@@ -51,14 +51,16 @@ def memory_bytes(node: NodeProcess) -> int:
 WAITING = "SELECT count(*) FROM pg_locks WHERE NOT granted"
 
 
-@pytest.mark.slow
-def test_a_thousand_wait_for_one_row_and_are_served_in_order(roomy_node: NodeProcess) -> None:
+@pytest.mark.parametrize("count", [200, pytest.param(CROWD, marks=pytest.mark.slow)])
+def test_a_crowd_waits_for_one_row_and_is_served_in_order(
+    roomy_node: NodeProcess, count: int
+) -> None:
     async def script(stage: Stage) -> None:
         holder = await stage.actor()
-        actors = await crowd(stage, CROWD)
+        actors = await crowd(stage, count)
         order = {actor.process_id: n for n, actor in enumerate(actors)}
         before = memory_bytes(roomy_node)
-        for size in (CROWD // 4, CROWD // 2, CROWD):
+        for size in (count // 4, count // 2, count):
             await stage.observer.execute("UPDATE t SET v = 0; TRUNCATE served")
             await holder.run("BEGIN; UPDATE t SET v = v WHERE id = 1")
             began = time.monotonic()
@@ -83,8 +85,8 @@ def test_a_thousand_wait_for_one_row_and_are_served_in_order(roomy_node: NodePro
             assert [n // CHUNK for n in served] == [n // CHUNK for n in sorted(served)]
             assert len(set(served)) == size
         grown = memory_bytes(roomy_node) - before
-        print(f"memory grew by {grown / 1e6:.1f} MB, {grown / CROWD / 1e3:.0f} kB a session")
-        assert grown < CROWD * 100_000
+        print(f"memory grew by {grown / 1e6:.1f} MB, {grown / count / 1e3:.0f} kB a session")
+        assert grown < count * 100_000
         await stage.assert_nothing_is_left()
 
     play(roomy_node, script)
@@ -118,9 +120,11 @@ def test_who_looks_on_is_not_slowed_by_the_crowd(roomy_node: NodeProcess) -> Non
     play(roomy_node, script)
 
 
-@pytest.mark.slow
+@pytest.mark.parametrize("count", [150, pytest.param(CROWD, marks=pytest.mark.slow)])
 @pytest.mark.parametrize("seed", [1])
-def test_a_crowd_on_ten_rows_that_gives_up_at_random(roomy_node: NodeProcess, seed: int) -> None:
+def test_a_crowd_on_ten_rows_that_gives_up_at_random(
+    roomy_node: NodeProcess, seed: int, count: int
+) -> None:
     chance = random.Random(seed)
     counts: dict[str, int] = {}
 
@@ -149,7 +153,7 @@ def test_a_crowd_on_ten_rows_that_gives_up_at_random(roomy_node: NodeProcess, se
             await actor.end_of_wait()
 
     async def script(stage: Stage) -> None:
-        actors = await crowd(stage, CROWD)
+        actors = await crowd(stage, count)
         await asyncio.gather(
             *(live(stage, actor, random.Random(chance.random())) for actor in actors)
         )
@@ -165,4 +169,4 @@ def test_a_crowd_on_ten_rows_that_gives_up_at_random(roomy_node: NodeProcess, se
         "AdminShutdown",
         "OperationalError",
     }, (seed, counts)
-    assert counts["served"] >= CROWD // 4, (seed, counts)
+    assert counts["served"] >= count // 4, (seed, counts)

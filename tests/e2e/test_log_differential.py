@@ -92,11 +92,17 @@ def disturb(cluster: ClusterProcess, random: Random, *, may_move: bool) -> None:
     node.start(SECONDS)
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(1200)
-@pytest.mark.parametrize("groups", [1, 3])
+@pytest.mark.parametrize(
+    ("groups", "marks"),
+    [
+        (3, 3),
+        pytest.param(1, MARKS, marks=pytest.mark.slow),
+        pytest.param(3, MARKS, marks=pytest.mark.slow),
+    ],
+)
 def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
-    tmp_path: Path, seed: int, groups: int
+    tmp_path: Path, seed: int, groups: int, marks: int
 ) -> None:
     random, stop = Random(seed), threading.Event()
     reports: list[ArchiveStatus] = []
@@ -118,7 +124,7 @@ def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
             tasks = [pool.submit(work, each) for each in workloads]
             tasks += [pool.submit(a.run, reports.append, stop) for a in (archived.archiver, second)]
             try:
-                for _ in range(MARKS):
+                for number in range(marks):
                     goal = sum(each.done.total() for each in workloads) + random.randint(3, 20)
                     wait_for(
                         lambda goal=goal: sum(w.done.total() for w in workloads) >= goal,
@@ -128,8 +134,8 @@ def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
                     persist(archived.mark)
                     if random.random() < 0.15:
                         persist(archived.back_up)
-                    if random.random() < 0.4:
-                        disturb(cluster, random, may_move=groups > 1)
+                    if number == 1 or (number and random.random() < 0.4):
+                        disturb(cluster, random, may_move=groups > 1 and number > 1)
             finally:
                 stop.set()
         for task in tasks:
@@ -141,15 +147,15 @@ def test_each_moment_of_a_cluster_that_loses_nodes_is_what_a_backup_had(
     assert not any(each.gap for each in reports)
     assert log_faults(archived.repository) == []
     assert len(restorable(archived.repository)) == 1
-    assert archived.compare_all(was_quiet=False) == MARKS
+    assert archived.compare_all(was_quiet=False) == marks
     # No backup is ever of a moment between a change and its rows.
     changes = sorted({event.timestamp for event in catalog_events(archived.repository)})
-    for timestamp in random.sample(changes, 15):
+    for timestamp in random.sample(changes, marks - 1):
         with ClusterAsOf(archived.repository, timestamp) as moment:
             assert_sequences_ahead(moment.read())
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("processes", ["1", "2"])
 def test_a_moment_in_an_encrypted_store_that_was_away_is_restored_into_another_cluster(

@@ -21,7 +21,7 @@ ROWS = 30_000
 UPDATE = "UPDATE t SET n = n + 1"
 
 
-def updates_seen(connection: psycopg.Connection[Any]) -> int:
+def updates_seen(connection: psycopg.Connection[Any], row_count: int) -> int:
     """Return how many have taken effect; rows, columns and the index must agree."""
     found = set()
     for columns in "off", "always":
@@ -29,18 +29,18 @@ def updates_seen(connection: psycopg.Connection[Any]) -> int:
         found |= set(connection.execute("SELECT n - id, count(*) FROM t GROUP BY 1"))
     connection.execute("RESET nodedb.columns")
     ((count, rows),) = found
-    assert rows == ROWS
-    for key in 1, ROWS:
+    assert rows == row_count
+    for key in 1, row_count:
         by_index = connection.execute("SELECT id FROM t WHERE n = %s", [key + count])
         assert by_index.fetchall() == [(key,)]
     return int(count)
 
 
-@pytest.mark.slow
-def test_cancelled_or_killed_anywhere(tmp_path: Path) -> None:
+@pytest.mark.parametrize("rows", [17_000, pytest.param(ROWS, marks=pytest.mark.slow)])
+def test_cancelled_or_killed_anywhere(tmp_path: Path, rows: int) -> None:
     with running(tmp_path / "store") as node, node.connect() as writer, node.connect() as reader:
         writer.execute("CREATE TABLE t (id int PRIMARY KEY, n int); CREATE INDEX ON t (n)")
-        writer.execute("INSERT INTO t SELECT g, g FROM generate_series(1, %s::int) g", [ROWS])
+        writer.execute("INSERT INTO t SELECT g, g FROM generate_series(1, %s::int) g", [rows])
         began = time.monotonic()
         writer.execute(UPDATE)
         seconds, count = time.monotonic() - began, 1
@@ -49,7 +49,7 @@ def test_cancelled_or_killed_anywhere(tmp_path: Path) -> None:
             with contextlib.suppress(psycopg.errors.QueryCanceled):
                 writer.execute(UPDATE)
                 count += 1
-            assert updates_seen(reader) == count
+            assert updates_seen(reader, rows) == count
         writer.execute("RESET statement_timeout")
         killer = threading.Timer(0.8 * seconds, node.kill)
         killer.start()
@@ -60,7 +60,7 @@ def test_cancelled_or_killed_anywhere(tmp_path: Path) -> None:
         killer.join()
         node.start()
         with node.connect() as again:
-            assert updates_seen(again) in possible
+            assert updates_seen(again, rows) in possible
 
 
 def test_the_past_shows_commits_beside_a_long_one_at_their_times(tmp_path: Path) -> None:

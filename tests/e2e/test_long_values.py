@@ -41,7 +41,6 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess
         yield cluster
 
 
-@pytest.mark.slow
 def test_a_cluster_answers_as_one_node_and_both_keep_the_values(
     cluster: ClusterProcess, tmp_path: Path
 ) -> None:

@@ -83,7 +83,7 @@ def test_thousands_of_rows_are_followed(node: SqlServer, mover: Connection[Any])
     assert changed == [(FOLLOWED - 3,), (FOLLOWED,)]
 
 
-@pytest.mark.parametrize("is_partitioned", [False, True])
+@pytest.mark.parametrize("is_partitioned", [pytest.param(False, marks=pytest.mark.slow), True])
 def test_a_row_that_is_lost_track_of_fails_the_statement(
     node: SqlServer, mover: Connection[Any], *, is_partitioned: bool
 ) -> None:

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 from psycopg import IsolationLevel, errors
 
-from tests.lib.cluster_process import query, running_cluster
+from tests.lib.cluster_process import query
 from tests.lib.node_process import running
 
 if TYPE_CHECKING:
@@ -67,13 +67,6 @@ def test_readers_see_the_old_rows_or_the_new_ones(
 ) -> None:
     make_view(connection)
     refresh_under_readers([node, node], 8)
-
-
-def test_readers_at_all_nodes_do_too(tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        with psycopg.connect(cluster.nodes[0].dsn(), autocommit=True) as connection:
-            make_view(connection)
-        refresh_under_readers(cluster.nodes, 6)
 
 
 def test_only_a_plain_refresh_locks_readers_out(

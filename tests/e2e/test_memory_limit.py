@@ -153,7 +153,7 @@ def test_a_statement_of_four_times_the_limit(node: NodeProcess, baseline: int, n
     check_statement(node, baseline, name)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", ANSWERED)
 def test_a_statement_that_goes_on_in_files(node: NodeProcess, baseline: int, name: str) -> None:
     text, answer = ANSWERED[name]
@@ -205,7 +205,7 @@ def test_temp_file_limit(node: NodeProcess) -> None:
         assert not temporary_files(node)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", STATEMENTS)
 def test_in_a_process_that_never_held_more(tmp_path: Path, name: str) -> None:
     with running(tmp_path / "store", *FLAGS) as node:

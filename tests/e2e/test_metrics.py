@@ -15,7 +15,6 @@ def exposition() -> str:
     return scrape()
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("promtool") is None, reason="promtool is not installed")
 def test_promtool_has_nothing_to_say(exposition: str) -> None:
     command = ["promtool", "check", "metrics"]

@@ -57,7 +57,7 @@ def test_nothing_is_archived_into_a_bare_mount_point(serve, tmp_path: Path) -> N
         wait_until_archived(node)
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("archive_log", ["on", "off"])
 def test_the_job_moves_to_a_node_that_lacks_the_folder(tmp_path: Path, archive_log: str) -> None:
     folder = tmp_path / "backups"
@@ -73,7 +73,6 @@ def test_the_job_moves_to_a_node_that_lacks_the_folder(tmp_path: Path, archive_l
         assert backups(cluster.running()[0])[0] == before[0]
 
 
-@pytest.mark.slow
 def test_an_older_copy_of_the_repository_is_noticed(tmp_path: Path) -> None:
     folder = tmp_path / "backups"
     with running(tmp_path / "store") as node:
@@ -90,7 +89,6 @@ def test_an_older_copy_of_the_repository_is_noticed(tmp_path: Path) -> None:
         wait_for(lambda: "an older copy" in str(shown(node, "SHOW EVENTS")), SECONDS, "event")
 
 
-@pytest.mark.slow
 def test_a_node_that_lacks_the_folder_says_so_before_its_turn(tmp_path: Path, monkeypatch) -> None:
     cluster = ClusterProcess(tmp_path, 2)
     first, second = cluster.nodes

@@ -18,6 +18,7 @@ LINE = """CREATE TABLE track AS SELECT ST_MakeLine(ST_Point(x, 3 * x) ORDER BY i
     FROM generate_series(1, 24) i) s"""
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "call",
     [

@@ -187,7 +187,6 @@ def test_history_and_events_outlast_restarts(store: Path) -> None:
         ]
 
 
-@pytest.mark.slow
 def test_a_certificate_is_alerted_until_a_new_one_is_in_use(store: Path, tmp_path: Path) -> None:
     authority, certs, login = Authority("green"), tmp_path / "certs", {"password": "root"}
     authority.issue(certs, days=1)
@@ -211,7 +210,6 @@ def test_a_certificate_is_alerted_until_a_new_one_is_in_use(store: Path, tmp_pat
         assert renewed == ["node 1 uses a new node.crt"]
 
 
-@pytest.mark.slow
 def test_the_processes_of_a_node_are_one_row(store: Path) -> None:
     with running(store, "--processes", "2") as node:
         first, _ = one_in_each(node, 2)
@@ -229,7 +227,6 @@ def test_the_processes_of_a_node_are_one_row(store: Path) -> None:
             assert "has a process, 512, that does not answer" in reasons
 
 
-@pytest.mark.slow
 def test_a_node_says_that_it_is_starved_of_cpu(store: Path) -> None:
     with running(store) as node:
         core, is_over = {min(os.sched_getaffinity(0))}, threading.Event()

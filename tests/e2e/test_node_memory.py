@@ -131,10 +131,13 @@ def test_a_text_that_cannot_be_held_is_refused(tmp_path: Path, name: str) -> Non
         check_goes_on(node, connection, "t")
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(900)
 def test_900_000_rows_under_a_limit_of_420_megabytes(tmp_path: Path) -> None:
-    """They fit; what follows may not, and is refused."""
+    """They fit; what follows may not, and is refused.
+
+    The small test is ``test_a_transaction_may_be_larger_than_the_memory``.
+    """
     with limited_node(tmp_path, 420_000 * KIB) as node, node.connect() as connection:
         connection.execute("CREATE TABLE t (g int, x text)")
         connection.execute(f"INSERT INTO t {ROWS.format(900_000)}")
@@ -194,6 +197,7 @@ def node(
         yield node
 
 
+@pytest.mark.sample(7)
 @pytest.mark.parametrize("way", LIMIT_WAYS)
 def test_max_transaction_bytes_holds(node: NodeProcess, way: str) -> None:
     with node.connect(autocommit=False) as connection:

@@ -1,6 +1,6 @@
 """CREATE INDEX on a table in use: nobody waits, nothing fails, and the index is right.
 
-The large one (a million rows, eight writers, a node killed in the middle) is ``slow``.
+The large one (a million rows, eight writers, a node killed in the middle) is a soak.
 """
 
 from __future__ import annotations
@@ -106,9 +106,10 @@ def crash_amid_build(
     node.start()
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 @pytest.mark.timeout(1800)
 def test_a_million_rows_under_load(store: Path) -> None:
+    """The small test is ``test_a_build_goes_on_after_a_crash``."""
     rows = 1_000_000
     with running(store) as node:
         connection = node.connect()

@@ -127,7 +127,6 @@ def test_join_tokens_are_required_only_where_there_is_a_secret(
         query(without, "ALTER CLUSTER SET require_join_token = off")
 
 
-@pytest.mark.slow
 def test_a_node_may_go_as_soon_as_its_successor_is_ready(tmp_path: Path) -> None:
     """The newcomer's answers reach the others late, so it is ready long before it counts."""
     with running_cluster(tmp_path, 3, "--fault-injection") as cluster:

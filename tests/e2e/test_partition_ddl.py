@@ -157,7 +157,6 @@ def test_rows_are_not_read_where_checks_tell(
     assert (implied not in notices) == is_read
 
 
-@pytest.mark.slow
 @needs_pg_dump
 @pytest.mark.usefixtures("needs_psql")
 def test_a_hierarchy_comes_back_from_a_dump_and_a_backup(tmp_path: Path) -> None:

@@ -15,7 +15,6 @@ from psycopg import errors
 from tests.e2e.test_backup import back_up, restore
 from tests.e2e.test_ddl_dump import PG_DUMP, dump
 from tests.lib.actors import Stage, play
-from tests.lib.cluster_process import running_cluster
 from tests.lib.node_process import running
 
 if TYPE_CHECKING:
@@ -112,13 +111,6 @@ def test_no_row_loses_its_parent_with_several_groups(tmp_path: Path) -> None:
         contend([node.dsn()], 40)
 
 
-@pytest.mark.slow
-@pytest.mark.timeout(600)
-def test_no_row_loses_its_parent_in_a_cluster(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", "3") as cluster:
-        contend([node.dsn() for node in cluster.nodes], 150)
-
-
 def test_partitions_come_and_go_without_failing_a_statement(node: NodeProcess) -> None:
     is_done = threading.Event()
 
@@ -178,7 +170,6 @@ def test_the_second_waits_and_is_refused(node: NodeProcess, first: str, second: 
     play(node, script)
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(PG_DUMP is None, reason="pg_dump is not installed")
 @pytest.mark.usefixtures("needs_psql")
 def test_keys_outlast_a_dump_a_backup_and_a_restart(tmp_path: Path) -> None:

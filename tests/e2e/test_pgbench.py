@@ -38,7 +38,8 @@ def pgbench(node: NodeProcess, *arguments: str) -> str:
     return done.stdout
 
 
-@pytest.mark.parametrize("steps", ["dtgvp", "dtGp", "dtgpf"])
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("steps", ["dtGvpf", "dtgvp", "dtGp", "dtgpf"])
 def test_initialisation(node: NodeProcess, connection: psycopg.Connection, steps: str) -> None:
     pgbench(node, "-i", "-q", "-s", "1", "-I", steps)
     counts = [

@@ -221,6 +221,7 @@ def test_a_costly_hash_lets_others_run_and_can_be_cancelled(
     assert value(ours, "crypt('b', %s)", hashed) == hashed
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     "text",
     [

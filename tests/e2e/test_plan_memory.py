@@ -35,8 +35,9 @@ def run(connection: psycopg.Connection, numbers: range) -> None:
         connection.execute(texts[number % 4], prepare=False)
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_distinct_texts(node: NodeProcess) -> None:
+    """The small tests of the bound are in ``tests/unit/nodedb/runtime/test_sized_cache.py``."""
     with node.connect() as connection:
         connection.execute("CREATE TABLE t (id int PRIMARY KEY, v text CHECK (v <> 'bad'))")
         connection.execute("INSERT INTO t SELECT n, 'v' FROM generate_series(1, 100) n")

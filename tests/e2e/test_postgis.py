@@ -151,7 +151,6 @@ def test_a_timeout_ends_geos_where_it_overflows(spatial: NodeProcess, use: str) 
     assert refusal(spatial, endless).sqlstate == "57014"
 
 
-@pytest.mark.slow
 def test_indexes_outlast_rewrites_a_restart_and_a_restore(tmp_path: Path) -> None:
     here = "ST_Point(179.9, 60, 4326)"
     searches = (
@@ -214,25 +213,38 @@ def test_a_user_s_own_geometry(spatial: NodeProcess) -> None:
         assert listed.fetchall() == [("moved",), ("place",)]
 
 
-@pytest.mark.slow
 @needs_pg_dump
-def test_dump_and_backup(spatial: NodeProcess, tmp_path: Path) -> None:
-    expected, archive = dump(spatial, "atlas"), tmp_path / "archive"
-    rows(spatial, "CREATE DATABASE dumped")
-    for command in (
-        ("pg_dump", "-Fc", "-f", archive, spatial.dsn(dbname="atlas")),
-        ("pg_restore", "--exit-on-error", "-d", spatial.dsn(dbname="dumped"), archive),
-    ):
-        subprocess.run(command, check=True, timeout=120)
-    back_up(spatial, tmp_path / "backup")
-    restore(spatial, tmp_path / "backup", "--database", "atlas=restored")
-    for database in ("dumped", "restored"):
-        assert dump(spatial, database) == expected
-        for text in ("TABLE place", "TABLE moved", "SELECT count(*) FROM gis.spatial_ref_sys"):
-            assert rows(spatial, text, database) == rows(spatial, text)
+@pytest.mark.parametrize(
+    "needless",
+    ["srid NOT IN (4269, 4326, 990001)", pytest.param("false", marks=pytest.mark.slow)],
+    ids=["few systems", "all systems"],
+)
+def test_dump_and_backup(tmp_path: Path, needless: str) -> None:
+    """With all rows of ``spatial_ref_sys``, pg_dump's search for the added ones takes long."""
+    count = "SELECT count(*) FROM gis.spatial_ref_sys"
+    thin_out = f"DELETE FROM gis.spatial_ref_sys WHERE {needless}"
+    with running(tmp_path / "store") as node:
+        for text in ("CREATE DATABASE atlas", "CREATE DATABASE dumped"):
+            rows(node, text, "nodedb")
+        node.connect(dbname="atlas").execute(OBJECTS)
+        whole = rows(node, count)
+        rows(node, thin_out)
+        expected, archive = dump(node, "atlas"), tmp_path / "archive"
+        for command in (
+            ("pg_dump", "-Fc", "-f", archive, node.dsn(dbname="atlas")),
+            ("pg_restore", "--exit-on-error", "-d", node.dsn(dbname="dumped"), archive),
+        ):
+            subprocess.run(command, check=True, timeout=120)
+        assert rows(node, count, "dumped") == whole
+        rows(node, thin_out, "dumped")
+        back_up(node, tmp_path / "backup")
+        restore(node, tmp_path / "backup", "--database", "atlas=restored")
+        for database in ("dumped", "restored"):
+            assert dump(node, database) == expected
+            for text in ("TABLE place", "TABLE moved", count):
+                assert rows(node, text, database) == rows(node, text)
 
 
-@pytest.mark.slow
 def test_a_node_without_the_extra_keeps_rows_whole(tmp_path: Path) -> None:
     (tmp_path / "sitecustomize.py").write_text(
         "import sys\nsys.modules['shapely'] = sys.modules['pyproj'] = None\n"

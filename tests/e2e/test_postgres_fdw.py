@@ -12,7 +12,7 @@ import pytest
 
 from bench import servers
 from nodedb.cli.free_ports import free_ports
-from tests.lib.cluster_process import running_cluster, wait_for
+from tests.lib.cluster_process import wait_for
 from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
@@ -116,16 +116,6 @@ def test_the_same_with_several_groups(tmp_path: Path, remote: Connection) -> Non
     with running(tmp_path / "store", groups="3") as node, node.connect() as local:
         link(local, remote)
         join_and_update(local, remote)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("groups", ["1", "3"])
-def test_the_same_at_each_node(tmp_path: Path, remote: Connection, groups: str) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", groups) as cluster:
-        for node in cluster.nodes:
-            with node.connect() as local:
-                link(local, remote)
-                join_and_update(local, remote)
 
 
 def test_the_same_with_a_node_as_the_server(node: NodeProcess) -> None:

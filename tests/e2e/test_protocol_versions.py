@@ -56,14 +56,13 @@ def test_only_the_whole_key_cancels(node, minor):
     check_only_the_whole_key_cancels(node, minor)
 
 
-@pytest.mark.slow
 def test_a_long_key_reaches_another_process(store):
     with running(store, "--processes", "3") as node:
         check_only_the_whole_key_cancels(node, 2)
         node.close_connections()
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.skipif(postgres_18.BINARIES is None, reason="needs PostgreSQL 18")
 @pytest.mark.parametrize("processes", ["1", "2"])
 def test_libpq_18_with_direct_tls(store, tmp_path, processes):

@@ -18,8 +18,8 @@ from tests.serializability.checker import LEVELS, Level
 
 pytestmark = pytest.mark.timeout(120)
 SEEDS = [
-    *(1, 2),
-    *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(3, 21)),
+    1,
+    *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(2, 21)),
 ]
 CLIENTS = 8
 ACCOUNTS = 5

@@ -16,7 +16,6 @@ def test_a_fixed_id_cannot_rejoin(store: Path) -> None:
     assert "leave --node-id out" in done.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(600)
 def test_a_node_of_two_processes_loses_its_volume_leaves_and_returns(tmp_path: Path) -> None:
     first, second = (f"127.0.0.1:{port}" for port in sorted(free_ports(2)))

@@ -292,7 +292,6 @@ def test_a_copy_beside_the_table_shares_nothing_with_it(scene: Scene) -> None:
     assert_orders_work(scene, "s.back", is_copy=True)
 
 
-@pytest.mark.slow
 def test_a_partition_under_a_new_name_is_a_table_by_itself(scene: Scene) -> None:
     scene.use("parts")
     assert "the place of table parts.public.alone in" in scene.restore("log_old=alone", "place=p")
@@ -321,7 +320,6 @@ def test_the_oid_of_an_index_becomes_that_of_its_live_namesake(scene: Scene) -> 
     assert named == [("kept_pkey", "by_v")]
 
 
-@pytest.mark.slow
 def test_roles_that_are_gone_own_again_and_cannot_log_in(scene: Scene) -> None:
     scene.use("shop")
     scene.sql("DROP TABLE s.orders CASCADE; ALTER ROLE app RENAME TO former")
@@ -555,7 +553,7 @@ def test_nobody_waits_behind_it_for_a_long_transaction(scene: Scene) -> None:
     assert scene.sql("SELECT convalidated FROM pg_constraint WHERE contype = 'f'") == [(True,)]
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("flags", [(), ("--processes", "2")], ids=["one process", "two"])
 def test_its_command_and_its_node_are_killed(tmp_path: Path, flags: tuple[str, ...]) -> None:
     with running(tmp_path / "store", *flags) as node:
@@ -588,7 +586,6 @@ def test_its_command_and_its_node_are_killed(tmp_path: Path, flags: tuple[str, .
 
 
 @needs_pg_dump
-@pytest.mark.slow
 def test_in_a_cluster_and_after_its_restart(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:

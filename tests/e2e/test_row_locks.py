@@ -118,7 +118,7 @@ def test_lock_table_nowait(node: NodeProcess, rows: psycopg.Connection) -> None:
 
 
 @pytest.mark.parametrize("source", ["job", "open_job"])
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("seed", [1, pytest.param(2, marks=pytest.mark.slow)])
 def test_a_queue_of_jobs_serves_each_once(
     node: NodeProcess, connection: psycopg.Connection, source: str, seed: int
 ) -> None:

@@ -170,7 +170,6 @@ def test_a_new_foreign_key_is_checked_for_hidden_rows(clients: Connections) -> N
     assert raised.value.diag.message_detail == 'Key is not present in table "known".'
 
 
-@pytest.mark.slow
 @pytest.mark.skipif(PG_DUMP is None, reason="pg_dump is not installed")
 @pytest.mark.usefixtures("needs_psql", "clients")
 def test_dumps_and_backups_keep_policies(secured: NodeProcess, tmp_path: Path) -> None:

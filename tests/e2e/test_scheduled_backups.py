@@ -204,7 +204,6 @@ def test_a_failure_is_shown_until_it_is_mended(node: NodeProcess, tmp_path: Path
     wait_for(lambda: not backup_alerts(node), SECONDS, "end of the alert")
 
 
-@pytest.mark.slow
 def test_a_killed_process_is_replaced(node: NodeProcess, tmp_path: Path) -> None:
     set_up(node, location=tmp_path)
     wait_until_archived(node)
@@ -217,7 +216,6 @@ def test_a_killed_process_is_replaced(node: NodeProcess, tmp_path: Path) -> None
     assert any("process failed" in each["message"] for each in shown(node, "SHOW EVENTS"))
 
 
-@pytest.mark.slow
 def test_no_backup_is_written_into_half_a_repository(node: NodeProcess, tmp_path: Path) -> None:
     set_up(node, schedule="", location=tmp_path / "a")
     wait_until_archived(node)
@@ -237,7 +235,6 @@ def test_no_backup_is_written_into_half_a_repository(node: NodeProcess, tmp_path
     ).exists()
 
 
-@pytest.mark.slow
 def test_the_slot_goes_with_its_location(node: NodeProcess, tmp_path: Path) -> None:
     """Also if the repository is gone; a slot of somebody else stays."""
     query(node, "SELECT pg_create_logical_replication_slot('other', 'test_decoding')")
@@ -276,7 +273,6 @@ def test_bad_settings(keyed: NodeProcess, name: str, value: str, said: str) -> N
     assert "hush" not in str(refusal.value)
 
 
-@pytest.mark.slow
 def test_commands_are_jobs_too(keyed: NodeProcess, tmp_path: Path) -> None:
     query(keyed, "CREATE TABLE wide AS SELECT repeat('x', 1000) FROM generate_series(1, 20000)")
     seen: list[dict[str, Any]] = []
@@ -302,7 +298,7 @@ def test_commands_are_jobs_too(keyed: NodeProcess, tmp_path: Path) -> None:
     assert shown(keyed, "SHOW BACKUP JOBS") == []
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("flags", [(), ("--processes", "2")], ids=["one process", "two"])
 def test_a_run_that_was_missed_is_made_up(tmp_path: Path, flags: tuple[str, ...]) -> None:
     with running(tmp_path / "store", *flags) as node:
@@ -324,7 +320,6 @@ def test_a_run_that_was_missed_is_made_up(tmp_path: Path, flags: tuple[str, ...]
         assert job(node, "backup", status="waiting")["next_at"].year > then.year
 
 
-@pytest.mark.slow
 def test_another_node_takes_over(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """In an object store, with the credentials in the nodes' environment."""
     for name, value in ENVIRONMENT.items():

@@ -115,6 +115,7 @@ def test_an_open_cursor_of_read_committed_keeps_its_snapshot(patient: NodeProces
         assert old.execute("FETCH ALL FROM c").fetchall() == [(0,)] * (ROWS - 10)
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize("name", STATEMENTS)
 @pytest.mark.parametrize("level", LEVELS)
 def test_a_snapshot_that_is_too_old_is_an_error(

@@ -11,7 +11,6 @@ from tests.lib.node_process import NodeFailed, running
 
 OWN = Path(__file__).parent / "extensions"
 DEBIAN = Path("/usr/share/postgresql/15/extension")
-pytestmark = pytest.mark.slow
 
 
 def fill_ledger(node, database):

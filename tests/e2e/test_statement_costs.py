@@ -193,6 +193,7 @@ ADVISED = {
 }
 
 
+@pytest.mark.sample(13)
 @pytest.mark.parametrize(("number", "text"), list(enumerate(ADVISED)))
 def test_an_advised_index_is_used_and_then_no_longer_advised(clients, number, text):
     client, other, mark = clients[number % 3], clients[number % 3 - 1], f"advised_{number}_"

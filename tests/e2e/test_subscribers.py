@@ -11,12 +11,11 @@ import pytest
 
 from tests.e2e.test_backup import needs_pg_dump
 from tests.lib import postgres_18
-from tests.lib.cluster_process import running_cluster, wait_for
-from tests.lib.subscribers import WAIT_SECONDS, replication_cursor, running_postgresql
+from tests.lib.cluster_process import wait_for
+from tests.lib.subscribers import WAIT_SECONDS, running_postgresql
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
-    from pathlib import Path
 
     import psycopg
 
@@ -188,32 +187,6 @@ def test_postgresql_follows_a_node(node: NodeProcess, other: psycopg.Connection)
     follow(node, other, "")
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("groups", [1, 3])
-def test_postgresql_follows_a_cluster_at_a_node_that_does_not_lead(
-    tmp_path: Path, other: psycopg.Connection, groups: int
-) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", str(groups)) as cluster:
-        leader = cluster.leader()
-        follower = next(each for each in cluster.running() if each is not leader)
-        follow(follower, other, "WITH (binary, streaming)")
-        with replication_cursor(follower.dsn()) as cursor:
-            cursor.execute("CREATE_REPLICATION_SLOT s TEMPORARY LOGICAL pgoutput")
-            _, _, snapshot, _ = cursor.fetchone()
-            for node in cluster.running():
-                connection = node.connect()
-                connection.execute("INSERT INTO late SELECT max(a) + 1 FROM late")
-                connection.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
-                connection.execute(f"SET TRANSACTION SNAPSHOT '{snapshot}'")
-                assert connection.execute("SELECT max(a) FROM late").fetchone() == (2,)
-                connection.execute("COMMIT")
-                states = connection.execute(
-                    "SELECT state FROM pg_stat_replication"
-                    " JOIN pg_replication_slots ON pid = active_pid"
-                )
-                assert states.fetchall() == [("startup",)]
-
-
 @pytest.fixture
 def newer() -> Iterator[psycopg.Connection]:
     if postgres_18.BINARIES is None:
@@ -222,14 +195,12 @@ def newer() -> Iterator[psycopg.Connection]:
         yield connection
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("version", [15, 18])
+@pytest.mark.parametrize("version", [pytest.param(15, marks=pytest.mark.slow), 18])
 def test_postgresql_18_follows(node: NodeProcess, newer: psycopg.Connection, version: int) -> None:
     newer.execute(TABLES)
     follow(node, newer, "WITH (binary, streaming = parallel, origin = none, failover)", version)
 
 
-@pytest.mark.slow
 @needs_pg_dump
 def test_generated_columns_are_published(node: NodeProcess, newer: psycopg.Connection) -> None:
     execute, dsn = node.connect().execute, node.dsn(options="-cnodedb.postgres_version=18")

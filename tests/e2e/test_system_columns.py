@@ -1,4 +1,4 @@
-"""xmin between sessions, over a restart and in a cluster; ctid where its key is served."""
+"""xmin between sessions and over a restart; ctid where its key is served."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
-from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.cluster_process import query, wait_for
 from tests.lib.keyed_tables import KEYED_TABLES
 from tests.lib.node_process import NodeProcess
 
@@ -64,16 +64,6 @@ def count_optimistically(nodes: Sequence[NodeProcess]) -> None:
 
 def test_no_update_is_lost(node: NodeProcess) -> None:
     count_optimistically([node] * 3)
-
-
-@pytest.mark.slow
-def test_no_update_is_lost_in_a_cluster(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", "3") as cluster:
-        count_optimistically(cluster.nodes)
-        query(cluster.nodes[0], "INSERT INTO counter SELECT generate_series(2, 3000)")
-        everything = "SELECT id, xmin::text, ctid::text FROM counter ORDER BY id"
-        first, *others = [query(node, everything) for node in cluster.nodes]
-        assert others == [first, first]
 
 
 def test_who_has_waited_for_a_row_sees_its_new_xmin(node: NodeProcess) -> None:

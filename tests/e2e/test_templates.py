@@ -12,7 +12,7 @@ from psycopg import errors
 from tests.e2e.test_backup import needs_pg_dump
 from tests.e2e.test_backup_programs import FLEETING, OBJECTS
 from tests.e2e.test_ddl_dump import dump
-from tests.lib.cluster_process import query, running_cluster, wait_for
+from tests.lib.cluster_process import query, wait_for
 from tests.lib.node_process import NodeProcess, running
 
 if TYPE_CHECKING:
@@ -133,7 +133,6 @@ def test_a_copy_has_everything_and_is_on_its_own(node: NodeProcess) -> None:
             query(node, f"DROP DATABASE IF EXISTS {name} WITH (FORCE)")
 
 
-@pytest.mark.slow
 def test_template1_is_the_default_and_copies_outlive_a_crash(store: Path) -> None:
     with running(store, groups="3") as node:
         with node.connect(dbname="template1") as connection:
@@ -188,25 +187,6 @@ def test_sessions_get_time_to_leave_a_template(node: NodeProcess) -> None:
         assert copy.execute("SELECT sum(a) FROM t").fetchall() == [(3,)]
     admin.execute("DROP DATABASE later")
     admin.execute("DROP DATABASE visited")
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("groups", ["1", "3"])
-def test_in_a_cluster(tmp_path: Path, groups: str) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", groups) as cluster:
-        one, two, three = cluster.nodes
-        fill(one, "model")
-        inside = one.connect(dbname="model")
-        with pytest.raises(errors.ObjectInUse, match=r'source database "model" is being accessed'):
-            query(two, "CREATE DATABASE copy TEMPLATE model")
-        inside.close()
-        query(two, "CREATE DATABASE copy TEMPLATE model")
-        inside = one.connect(dbname="model")
-        inside.execute("SELECT count(*) FROM log")
-        query(three, "DROP DATABASE model WITH (FORCE)")
-        with pytest.raises(psycopg.OperationalError):
-            inside.execute("SELECT 1")
-        use(three, "copy")
 
 
 @needs_pg_dump

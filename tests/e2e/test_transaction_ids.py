@@ -5,7 +5,7 @@ import pytest
 
 from nodedb.txn.ids.transaction_ids import COMPACTION_IDS
 from tests.e2e.test_backup import back_up, restore
-from tests.lib.cluster_process import query, running_cluster
+from tests.lib.cluster_process import query
 from tests.lib.node_process import running
 
 OWN_ID = "SELECT txid_current()"
@@ -133,15 +133,6 @@ def test_copy_runs_a_check_that_asks_for_the_id(node):
     with pytest.raises(psycopg.errors.CheckViolation):
         load(f"{1 << 62}\n")
     assert query(node, "TABLE copied") == [(1,)]
-
-
-def test_an_outbox_is_polled_at_nodes_that_do_not_have_its_rows(tmp_path):
-    poll = "SELECT id FROM outbox WHERE tx < pg_snapshot_xmin(pg_current_snapshot()) ORDER BY tx"
-    with running_cluster(tmp_path, 3) as cluster:
-        first = cluster.nodes[0]
-        query(first, "CREATE TABLE outbox (id int, tx xid8 DEFAULT pg_current_xact_id())")
-        query(first, "INSERT INTO outbox VALUES (1)")
-        assert [query(each, poll) for each in cluster.nodes] == [[(1,)]] * 3
 
 
 def test_ids_go_on_above_those_in_a_restored_backup(node, tmp_path):

@@ -513,15 +513,15 @@ class Mixer(threading.Thread):
         connection.execute(f"CREATE SEQUENCE IF NOT EXISTS seq_{self._number}")
 
 
-@pytest.mark.slow
-def test_fifty_sessions_never_mix(node: NodeProcess) -> None:
+@pytest.mark.parametrize("count", [12, pytest.param(SESSIONS, marks=pytest.mark.slow)])
+def test_many_sessions_never_mix(node: NodeProcess, count: int) -> None:
     seed = int(os.environ.get("DDL_SEED", "0")) or random.randrange(1, 1 << 32)
     print(f"DDL_SEED={seed}")
     chance = random.Random(seed)
     with node.connect() as connection:
         connection.execute("CREATE TABLE log (label text PRIMARY KEY)")
         before = schema_version(connection)
-        mixers = [Mixer(node, number, chance.randrange(1 << 32)) for number in range(SESSIONS)]
+        mixers = [Mixer(node, number, chance.randrange(1 << 32)) for number in range(count)]
         for mixer in mixers:
             mixer.start()
         for mixer in mixers:
@@ -531,7 +531,7 @@ def test_fifty_sessions_never_mix(node: NodeProcess) -> None:
         committed = set().union(*(mixer.committed for mixer in mixers))
         refused = [sqlstate for mixer in mixers for sqlstate in mixer.refused]
         print(f"{len(committed)} committed, refused: {sorted(refused)}")
-        assert len(committed) > SESSIONS
+        assert len(committed) > count
         assert {label for (label,) in connection.execute("SELECT label FROM log")} == committed
         _check_mixed(connection, mixers, committed)
         # A transaction that only notes itself has no DDL, so it is not in the audit.

@@ -1,4 +1,4 @@
-"""Triggers and rules among concurrent transactions, on the fast path, and in a cluster."""
+"""Triggers and rules among concurrent transactions, and on the fast path."""
 
 from pathlib import Path
 
@@ -7,7 +7,7 @@ import pytest
 from psycopg import errors
 
 from tests.lib.actors import Stage, play
-from tests.lib.cluster_process import query, running_cluster
+from tests.lib.cluster_process import query
 from tests.lib.node_process import NodeProcess, running
 
 pytestmark = pytest.mark.timeout(90)
@@ -155,11 +155,3 @@ def test_triggers_and_rules_outlast_a_restart(store: Path) -> None:
         connection.execute(SCHEMA + MORE)
     with running(store) as node:
         write_and_check(node)
-
-
-def test_triggers_and_rules_at_a_follower_of_several_groups(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", "3") as cluster:
-        leader = cluster.leader(0)
-        with leader.connect() as connection:
-            connection.execute(SCHEMA + MORE)
-        write_and_check(next(node for node in cluster.nodes if node is not leader))

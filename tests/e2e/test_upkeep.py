@@ -56,6 +56,7 @@ def test_only_a_superusers_vacuum_full_of_all_copies_the_data_file(store):
         assert files() != before
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("what", ["INDEX t_code_key", "TABLE t", "SCHEMA public"])
 def test_reindex_concurrently_lets_writers_go_on(node, connection, what):
     connection.execute("""CREATE TABLE t (id int PRIMARY KEY, code int UNIQUE, v int);

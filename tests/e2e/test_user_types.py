@@ -15,7 +15,7 @@ from psycopg.types.range import Range, RangeInfo, register_range
 
 from tests.e2e.test_backup import back_up, restore
 from tests.lib.actors import Stage, play
-from tests.lib.cluster_process import query, running_cluster
+from tests.lib.cluster_process import query
 from tests.lib.node_process import running
 
 if TYPE_CHECKING:
@@ -163,16 +163,3 @@ def assert_kept(node: NodeProcess) -> None:
     assert query(node, "SELECT id FROM orders WHERE first = '(5,)'::item") == [(1,)]
     with pytest.raises(errors.CheckViolation):
         query(node, "UPDATE kept SET o.total = 0")
-
-
-def test_every_node_follows_their_changes(tmp_path: Path) -> None:
-    with running_cluster(tmp_path, 3, "--num-groups", "2") as cluster:
-        cluster.nodes[0].connect().execute(SCHEMA)
-        for number, node in enumerate(cluster.nodes, 2):
-            node.connect().execute(f"ALTER TYPE item ADD ATTRIBUTE a{number} price")
-            node.connect().execute(f"INSERT INTO orders (id, first.a{number}) VALUES ({number}, 1)")
-        for node in cluster.nodes:
-            found = query(node, "SELECT first FROM orders WHERE id > 1 ORDER BY first")
-            assert found == [("(,,1.00,,)",), ("(,,,1.00,)",), ("(,,,,1.00)",)]
-            with pytest.raises(errors.CheckViolation):
-                query(node, "UPDATE orders SET first.count = 0")

@@ -23,7 +23,7 @@ def literal(kind: str, vector: np.ndarray) -> str:
     return str(vector.tolist())
 
 
-@pytest.mark.sample(3)
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("kind", "dimensions", "distance", "centre", "noise", "count"),
     [

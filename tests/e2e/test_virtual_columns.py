@@ -64,7 +64,6 @@ def test_columnar_queries_follow_a_new_expression(connection: psycopg.Connection
     assert connection.execute(total).fetchone() == (5049,)
 
 
-@pytest.mark.slow
 def test_a_backup_and_a_restart_keep_them(store: Path, tmp_path: Path) -> None:
     with running(store) as node:
         query(node, "CREATE DATABASE shop")

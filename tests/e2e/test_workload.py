@@ -15,6 +15,7 @@ from nodedb.cli.workload.tpcc import Tpcc
 from nodedb.cli.workload.workload import Options
 from tests.e2e.test_process import wait_until
 from tests.e2e.test_security import make_certificates
+from tests.lib.forked_commands import run_forked
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 
 RUN_SECONDS = 120.0
@@ -28,7 +29,7 @@ def url_of(node: NodeProcess) -> str:
 def workload(
     node: NodeProcess, action: str, name: str, *flags: str
 ) -> subprocess.CompletedProcess[str]:
-    return run_to_end(["workload", action, name, "--url", url_of(node), *flags], RUN_SECONDS)
+    return run_forked(["workload", action, name, "--url", url_of(node), *flags], RUN_SECONDS)
 
 
 def run_clean(node: NodeProcess, name: str, *flags: str) -> dict[str, Any]:
@@ -172,27 +173,23 @@ def test_each_transaction_of_tpcc_runs_however_rare(node: NodeProcess) -> None:
     assert asyncio.run(run_each()) == []
 
 
-@pytest.mark.parametrize(
-    ("statement", "condition"),
-    [
-        ("UPDATE warehouse SET w_ytd = w_ytd + 1", "condition 1: "),
-        ("UPDATE district SET d_next_o_id = d_next_o_id + 1 WHERE d_id = 4", "condition 2: "),
-        ("DELETE FROM new_order WHERE no_o_id = 25", "condition 3: "),
-        ("DELETE FROM order_line WHERE ol_o_id = 3 AND ol_number = 2", "condition 4: "),
-    ],
+BREACHES = (
+    "UPDATE warehouse SET w_ytd = w_ytd + 1",
+    "UPDATE district SET d_next_o_id = d_next_o_id + 1 WHERE d_id = 4",
+    "DELETE FROM new_order WHERE no_o_id = 25",
+    "DELETE FROM order_line WHERE ol_o_id = 3 AND ol_number = 2",
 )
-def test_each_condition_of_tpcc_is_checked(
-    node: NodeProcess, statement: str, condition: str
-) -> None:
+"""Each breaks one condition of TPC-C, in the order of their numbers."""
+
+
+def test_each_condition_of_tpcc_is_checked(node: NodeProcess) -> None:
     workload(node, "init", "tpcc", "--scale-down", "100", "--drop")
-    with node.connect(autocommit=False) as connection:
-        connection.execute("SET search_path = workload_tpcc")
-        connection.execute(statement)
-        connection.commit()
-    done = workload(node, "check", "tpcc")
-    assert done.returncode == 1
-    assert done.stdout.count("violation: ") == 1
-    assert condition in done.stdout
+    for number, statement in enumerate(BREACHES, 1):
+        node.connect().execute(f"SET search_path = workload_tpcc; {statement}")
+        done = workload(node, "check", "tpcc")
+        assert done.returncode == 1
+        assert done.stdout.count("violation: ") == number
+        assert f"condition {number}: " in done.stdout
 
 
 def test_tls_and_a_password(store: Path, tmp_path: Path) -> None:
