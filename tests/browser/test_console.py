@@ -55,6 +55,7 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ClusterProcess
         yield found
 
 
+@pytest.mark.timeout(400)  # It also starts the browser and the cluster.
 def test_every_page_loads_and_is_live(page: Page, cluster: ClusterProcess) -> None:
     url = cluster.nodes[0].http_url
     page.open(f"{url}/console/")  # The first page of a browser's life takes it half a second.
@@ -154,7 +155,7 @@ def test_the_keyboard_reaches_all_pages_and_sorts(page: Page, cluster: ClusterPr
     assert page.evaluate(outline) == "solid"
 
 
-@pytest.mark.parametrize("scheme", ["light", "dark"])
+@pytest.mark.parametrize("scheme", [pytest.param("light", marks=pytest.mark.slow), "dark"])
 def test_a_phone_shows_all_without_scrolling_sideways(
     page: Page, cluster: ClusterProcess, scheme: str
 ) -> None:
@@ -429,7 +430,7 @@ def test_a_blocker_is_shown_with_who_he_is_and_ended_there(
 
 
 def test_a_dead_node_is_found_from_the_first_page(page: Page, cluster: ClusterProcess) -> None:
-    """Last of this cluster: it has two nodes afterwards."""
+    """This cluster has two nodes afterwards."""
     visit(page, cluster.nodes[0], "")
     wait_until_well(page, "all 3 nodes are alive")
     number = cluster.node_ids()[2]
@@ -471,3 +472,15 @@ def test_an_alert_of_all_nodes_is_shown_once(page: Page, cluster: ClusterProcess
         "Node 1 has node.crt for 6 days (likewise nodes 2, 3)",
         "Node 2 has ca.crt for 7 days",
     ]
+
+
+def test_a_node_without_quorum_says_why_it_is_not_ready(
+    page: Page, cluster: ClusterProcess
+) -> None:
+    """Last of this cluster: it has one node afterwards."""
+    last = cluster.nodes[0]
+    number = dict(query(last, "SHOW CLUSTER"))["node_id"]
+    for node in cluster.nodes[1:]:
+        node.kill()
+    find(page, last, WIDTHS[0], rf"node {number} reaches no leader", f"#node-{number}")
+    page.wait_text(f"#node-{number} .reasons", "no leader")

@@ -1,6 +1,6 @@
 """Faults that are really caused, and found from the first page by a member of pg_monitor.
 
-A dead node is found in ``test_console.py``, which has a cluster.
+A dead node and a lost quorum are found in ``test_console.py``, which has a cluster.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from tests.browser.chromium import CHROMIUM, Page
 from tests.browser.visiting import WIDTHS, blocked, find, go, sign_in, visit, wait_until_well
 from tests.fault.test_full_disk import FLAGS, MIB, fill
 from tests.lib.authority import Authority
-from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
+from tests.lib.cluster_process import ClusterProcess, query, wait_for
 from tests.lib.node_process import NodeProcess, running
 from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 
@@ -109,7 +109,6 @@ def test_a_full_disk_is_found(page: Page, tmp_path: Path) -> None:
         page.open("about:blank")  # Before the node ends, which the page would complain of.
 
 
-@pytest.mark.slow
 def test_the_full_disk_of_another_node_is_found(page: Page, tmp_path: Path) -> None:
     with small_disk(tmp_path / "disk", 128 * MIB) as disk:
         cluster = ClusterProcess(tmp_path, 3, *FLAGS)
@@ -127,18 +126,6 @@ def test_the_full_disk_of_another_node_is_found(page: Page, tmp_path: Path) -> N
             cluster.close()
 
 
-@pytest.mark.slow
-def test_a_node_without_quorum_says_why_it_is_not_ready(page: Page, tmp_path: Path) -> None:
-    with running_cluster(tmp_path) as cluster:
-        number, last = cluster.node_ids()[0], cluster.nodes[0]
-        for node in cluster.nodes[1:]:
-            node.kill()
-        find(page, last, WIDTHS[0], rf"node {number} reaches no leader", f"#node-{number}")
-        page.wait_text(f"#node-{number} .reasons", "no leader")
-        page.open("about:blank")
-
-
-@pytest.mark.slow
 def test_all_pages_of_a_node_of_several_processes(page: Page, tmp_path: Path) -> None:
     with running(tmp_path / "store", "--processes", "2") as node:
         query(node, TABLES)
@@ -158,7 +145,6 @@ def test_all_pages_of_a_node_of_several_processes(page: Page, tmp_path: Path) ->
         assert node.stop() == 0
 
 
-@pytest.mark.slow
 def test_backups_and_jobs_are_shown(page: Page, tmp_path: Path) -> None:
     with running(tmp_path / "store") as node:
         query(node, TABLES)
