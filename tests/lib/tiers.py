@@ -19,11 +19,11 @@ FOLDERS = {
         *("oracle", "isolation", "serializability", "search", "smoke"),
     ),
     "thorough": ("simulation",),
-    "e2e": ("e2e", "clients", "manual", "doctor", "moving", "deploy"),
+    "e2e": ("e2e", "clients", "manual", "doctor", "moving", "deploy", "fuzz", "browser"),
     "cluster": ("cluster", "damage", "fault", "histories"),
     "installed": ("installed",),
     "upgrade": ("upgrade",),
-    "long": ("fuzz", "browser"),
+    "long": (),
 }
 _TIER_OF_FOLDER = {folder: tier for tier, folders in FOLDERS.items() for folder in folders}
 _MOVABLE = ("quick", "thorough")
