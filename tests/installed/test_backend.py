@@ -67,7 +67,6 @@ def build_of(project: Path, wheel: str) -> str:
     return said.strip().partition(", ")[2]
 
 
-@pytest.mark.slow
 def test_with_a_compiler_and_then_without(project: Path) -> None:
     if hook(project, "is_compiling()") == "False":
         pytest.skip("there is no C compiler, or Python's headers are missing")
