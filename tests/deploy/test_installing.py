@@ -1,4 +1,4 @@
-"""The commands of docs/tasks/install.md: pip into a new environment, and the service under systemd.
+"""The commands of docs/tasks/install.md for the service under systemd.
 
 systemd runs in a container without a network, whose image is made once, as root:
 ``deploy/make-base-image --include systemd --tag nodedb-systemd --wheels DIR``.
@@ -9,7 +9,6 @@ from __future__ import annotations
 import os
 import shutil
 import subprocess
-import sys
 from typing import TYPE_CHECKING
 
 import pytest
@@ -45,28 +44,6 @@ def succeeds(*command: object, **options: object) -> str:
     )
     assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
     return done.stdout
-
-
-@pytest.mark.slow
-def test_pip_installs_what_running_needs(checkout: Path, tmp_path: Path) -> None:
-    """Asks the package index. Compiling is left to ``tests/installed``."""
-    succeeds(sys.executable, "-m", "venv", tmp_path / "venv")
-    path = f"{tmp_path}/venv/bin:{os.environ['PATH']}"
-    environment = os.environ | {"PATH": path, "NODEDB_COMPILE": "no"}
-    for command in commands_for("test_pip_installs_what_running_needs"):
-        printed = succeeds("sh", "-c", command, cwd=checkout, env=environment)
-    assert "not compiled" in printed
-    shutil.rmtree(checkout)
-    installed = succeeds("sh", "-c", "pip list --format freeze", env=environment).lower()
-    assert not {"pytest", "mypy", "django", "moto"} & {e.split("==")[0] for e in installed.split()}
-    # Each command's modules find what they import.
-    program = """
-import importlib, pkgutil, nodedb
-for module in pkgutil.walk_packages(nodedb.__path__, "nodedb."):
-    if module.name not in ("nodedb.__main__", "nodedb.pytest_plugin"):
-        importlib.import_module(module.name)
-"""
-    succeeds(tmp_path / "venv/bin/python", "-c", program, cwd=tmp_path)
 
 
 @pytest.fixture

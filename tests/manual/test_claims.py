@@ -8,7 +8,7 @@ import pytest
 from tests.manual.page import blocks_of, prelude_of
 from tests.manual.reader import reading
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
+pytestmark = pytest.mark.timeout(900)
 BALANCED = "-h 127.0.0.1 -p 5432 -U nodedb"
 POOLED = "-h 127.0.0.1 -p 5433 -U nodedb"
 

@@ -11,9 +11,8 @@ start_node() {
 }
 
 await_node() {
-    until nodedb node ready --url "http://127.0.0.1:$((HTTP + $1))"; do
+    until nodedb node ready --wait --timeout 10 --url "http://127.0.0.1:$((HTTP + $1))"; do
         kill -0 "${PIDS[$1]}" || { cat "n$1.log"; return 1; }
-        sleep 0.2
     done
 }
 

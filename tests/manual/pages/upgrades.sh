@@ -7,6 +7,8 @@ mkdir -p old/bin
 git -C "$REPOSITORY" archive 8d9495ce nodedb sql cluster | tar -x -C old || return
 printf '#!/bin/sh\nPYTHONPATH=%s/old exec %s -m nodedb "$@"\n' "$PWD" "$PYTHON" >old/bin/nodedb
 chmod +x old/bin/nodedb
+# This writes the bytecode once, instead of in three nodes at the same time.
+PYTHONPATH=$PWD/old "$PYTHON" -c 'import nodedb.server.node.node' || return
 NEW_PATH=$PATH OLD_PATH=$PWD/old/bin:$PATH
 export NODEDB_URL=postgresql://nodedb@127.0.0.1:6432/nodedb
 
