@@ -124,7 +124,7 @@ def test_a_wheel_takes_no_name_but_its_own(installed: Environment) -> None:
     installed.run(installed.python, "-c", ONE_NAME, PYTHONPATH="")
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", ["wheel", "git"])
 def test_pip_upgrades_from_a_release_with_three_packages(package, kind, tmp_path: Path) -> None:
     old = tmp_path / "old"

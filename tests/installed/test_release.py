@@ -14,7 +14,6 @@ from tests.lib.repository import copy_repository
 COMMAND = sys.executable, "tools/release.py"
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(900)
 def test_a_release(tmp_path: Path) -> None:
     helm()

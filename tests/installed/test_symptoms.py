@@ -8,7 +8,7 @@ from tests.browser.symptoms import SYMPTOMS, tenants_cluster
 
 pytestmark = [
     pytest.mark.browser,
-    pytest.mark.slow,
+    pytest.mark.sample(1),
     pytest.mark.timeout(1500),
     pytest.mark.skipif(CHROMIUM is None, reason="no chromium is installed"),
 ]
