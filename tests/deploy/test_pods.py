@@ -204,7 +204,7 @@ def test_a_cluster_under_load_follows_its_secret(tmp_path: Path) -> None:
 
     def write(node: NodeProcess) -> None:
         with psycopg.connect(node.dsn(**strict(root)), autocommit=True) as connection:
-            while not is_over.is_set():
+            while not is_over.wait(0.05):
                 try:
                     connection.execute("INSERT INTO t DEFAULT VALUES")
                 except psycopg.Error as error:
