@@ -85,7 +85,7 @@ async def _spread_six(world, size: int) -> None:
     assert clients.cancel(), clients
 
 
-@pytest.mark.slow
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("size", [3, 6])
 def test_six_tenants_of_one_group_are_spread_although_all_clients_are_at_one_node(size) -> None:
     simulate(_spread_six, size)

@@ -204,7 +204,6 @@ async def test_holders_and_listeners_outlast_a_new_metadata_leader(cluster):
         await session.execute("SELECT 1")
 
 
-@pytest.mark.slow
 @simulated(with_table)
 async def test_a_detour_is_kept_while_its_pings_wait_behind_a_long_value(cluster):
     home, _, gateway = await roles(cluster)

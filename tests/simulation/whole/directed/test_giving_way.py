@@ -50,10 +50,6 @@ def planted(canary):
     return fills.planted(canary, CANARIES) if canary else contextlib.nullcontext()
 
 
-def none_and(*canaries):
-    return ["", *(pytest.param(each, marks=pytest.mark.slow) for each in canaries)]
-
-
 def _prepare():
     held_up.ALERT_SECONDS = auto_analyze.OVERDUE_SECONDS = ALERT_SECONDS
     for name, canary in CANARIES.items():
@@ -110,7 +106,7 @@ async def stall_count(cluster, db, text, seconds):
 
 @pytest.mark.canary
 @pytest.mark.parametrize(
-    "canary", none_and("moves_under_locks", "closes_again_and_again", "stays_silent")
+    "canary", ["", "moves_under_locks", "closes_again_and_again", "stays_silent"]
 )
 @simulated(start)
 async def test_a_move_waits_for_a_worker_with_an_alert_and_stalls_others_once(cluster, canary):
@@ -195,7 +191,7 @@ async def test_a_home_moves_although_short_transactions_always_overlap(cluster):
 
 
 @pytest.mark.canary
-@pytest.mark.parametrize("canary", none_and("asks_no_former_group"))
+@pytest.mark.parametrize("canary", ["", "asks_no_former_group"])
 @simulated(start)
 async def test_a_statement_follows_a_row_whose_key_changed_in_former_groups(cluster, canary):
     db = await fills.with_table(cluster)
@@ -261,7 +257,7 @@ async def test_hashing_keeps_no_database_in_use(cluster):
 
 
 @pytest.mark.canary
-@pytest.mark.parametrize("canary", none_and("locks_at_any_moment"))
+@pytest.mark.parametrize("canary", ["", "locks_at_any_moment"])
 @simulated(start)
 async def test_hashing_stalls_no_reader_beside_long_ones_and_has_an_alert(cluster, canary):
     async with cluster.nodes[0].session() as one, cluster.nodes[1].session() as two:
@@ -292,7 +288,6 @@ STATEMENTS = (
 )
 
 
-@pytest.mark.slow
 @simulated(start)
 async def test_moves_and_hashing_fail_no_read_committed_statement(cluster):
     async def work(connection):

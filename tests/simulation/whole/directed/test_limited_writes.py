@@ -158,7 +158,6 @@ async def test_equally_limited_disks_slow_only_heavy_writers(cluster):
     await check_pace(cluster, cluster.nodes, 14)
 
 
-@pytest.mark.slow
 @simulated(start)
 async def test_a_followers_disk_slows_the_writers_at_its_leader(cluster):
     leader = await home_leader(cluster)
@@ -167,7 +166,6 @@ async def test_a_followers_disk_slows_the_writers_at_its_leader(cluster):
     assert (await leader.metrics())["nodedb_throttled_seconds_total"] > paused + 10
 
 
-@pytest.mark.slow
 @simulated(start_alone)
 async def test_a_standalone_node_slows_only_heavy_writers(cluster):
     await check_pace(cluster, cluster.nodes, 20)
@@ -205,7 +203,6 @@ async def test_a_pause_holds_no_lock_and_a_cancel_ends_it_without_an_error(clust
     assert bool(is_free) == (canary == "none")
 
 
-@pytest.mark.slow
 @simulated(start)
 async def test_a_pause_ends_with_the_statement_timeout_at_any_node(cluster):
     world, limits = cluster.world, {"statement_timeout": "300ms"}
@@ -233,7 +230,6 @@ async def start_with_short_logs(world):
     return await start(world)
 
 
-@pytest.mark.slow
 @simulated(start_with_short_logs)
 async def test_a_replica_moves_between_overloaded_disks(cluster):
     """It is sent, installed and removed by commits for which the loop stands still."""

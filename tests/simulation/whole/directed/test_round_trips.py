@@ -84,7 +84,6 @@ async def test_work_takes_its_round_trips_and_the_statistics_show_them(shops, na
         assert shops.recorded(database) - before == sum(counts)
 
 
-@pytest.mark.slow
 @simulated(large_shops)
 async def test_a_thousand_rows_take_as_many_as_twenty(shops):
     for name in WITH_LISTS:

@@ -540,7 +540,6 @@ async def test_a_procedure_at_home_that_has_committed_midway_is_in_doubt(cluster
     await asyncio.sleep(AVOIDED_SECONDS)
 
 
-@pytest.mark.slow
 @simulated(start)
 async def test_only_the_unused_link_is_closed(cluster):
     gateway, by_shop = await leaders(cluster)
