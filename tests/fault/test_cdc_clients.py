@@ -15,7 +15,8 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from tests.lib.cluster_process import query, wait_for
+from tests.fault.pacing import poll
+from tests.lib.cluster_process import query
 from tests.lib.leader_kills import (
     WAIT_SECONDS,
     cluster_on_fixed_ports,
@@ -27,7 +28,7 @@ from tests.lib.load_balancer import load_balancer
 FOLDER = Path(sys.prefix) / "cdc-clients"
 SEED = random.randrange(1 << 30)
 WRITERS = 3
-PAUSE_SECONDS = 0.1
+PAUSE_SECONDS = 0.25
 EVENTS = ["ordered", "paid", "shipped"]
 SEATS = 300
 TABLES = """
@@ -60,12 +61,11 @@ DEBEZIUM = {
 
 pytestmark = [
     pytest.mark.skipif(not FOLDER.exists(), reason=f"no {FOLDER.name}"),
-    pytest.mark.slow,
     pytest.mark.timeout(900),
 ]
 
 
-@pytest.fixture(params=["home", "hash"])
+@pytest.fixture(params=["home", pytest.param("hash", marks=pytest.mark.slow)])
 def cluster(request, tmp_path):
     print("seed", SEED)
     with cluster_on_fixed_ports(
@@ -86,6 +86,7 @@ def running_client(script, directory, *arguments):
         "PYTHONPATH": str(FOLDER),
         "DLT_DATA_DIR": str(directory / "dlt"),
         "RUNTIME__DLTHUB_TELEMETRY": "false",
+        "JAVA_TOOL_OPTIONS": "-XX:TieredStopAtLevel=1",  # It runs only briefly.
     }
     command = [sys.executable, "-P", str(Path(__file__).with_name(script)), *arguments]
     with subprocess.Popen(command, cwd=directory, env=environment) as process:
@@ -120,7 +121,7 @@ def running_debezium(cluster, directory, topic, settings):
             return [value for name, value in records if name == topic]
 
         streaming = "SELECT FROM pg_stat_replication WHERE state = 'streaming'"
-        wait_for(lambda: query(cluster.nodes[0], streaming), WAIT_SECONDS, "stream")
+        poll(lambda: query(cluster.nodes[0], streaming), WAIT_SECONDS, "stream")
         yield values
 
 
@@ -152,9 +153,9 @@ def test_the_outbox_router_gets_every_event_in_order(cluster, tmp_path):
 
     with running_debezium(cluster, tmp_path, "outbox.event.order", router) as events:
         with working_clients(cluster, [place_order] * WRITERS, SEED, PAUSE_SECONDS):
-            kill_leaders(cluster, "orders", lambda: len(set(events())) // 100)
+            kill_leaders(cluster, "orders", lambda: len(set(events())) // 25)
         query(cluster.nodes[0], "INSERT INTO outbox VALUES (DEFAULT, 'order', '', 'end')")
-        wait_for(lambda: "end" in events(), WAIT_SECONDS, "last event")
+        poll(lambda: "end" in events(), WAIT_SECONDS, "last event")
         *received, _ = dict.fromkeys(events())  # Debezium delivers at least once.
     by_order = {}
     for order, event in map(str.split, received):
@@ -186,11 +187,11 @@ def test_a_read_only_incremental_snapshot_merges_with_the_stream(cluster, tmp_pa
             return {each["after"]["id"]: each["after"]["n"] for each in changes()}
 
         with working_clients(cluster, [change_a_tenth] * WRITERS, SEED, PAUSE_SECONDS):
-            wait_for(changes, WAIT_SECONDS, "first change")
+            poll(changes, WAIT_SECONDS, "first change")
             signals.write_text(json.dumps({"id": "1", "type": "execute-snapshot", "data": request}))
-            wait_for(lambda: len(replica()) == SEATS, WAIT_SECONDS, "end of the snapshot")
+            poll(lambda: len(replica()) == SEATS, WAIT_SECONDS, "end of the snapshot")
         rows = dict(query(cluster.nodes[0], "SELECT * FROM seat"))
-        wait_for(lambda: replica() == rows, WAIT_SECONDS, "equal rows")
+        poll(lambda: replica() == rows, WAIT_SECONDS, "equal rows")
 
 
 def test_dlt_gets_every_row(cluster, tmp_path):
@@ -213,8 +214,8 @@ def test_dlt_gets_every_row(cluster, tmp_path):
             return list(map(tuple, json.loads(read("tables.json") or "{}").get(table, [])))
 
         with working_clients(cluster, [swap_seats, swap_seats, replace_order], SEED, PAUSE_SECONDS):
-            kill_leaders(cluster, "orders", lambda: len(loaded("orders")) // 20)
+            kill_leaders(cluster, "orders", lambda: len(loaded("orders")))
         query(cluster.nodes[0], "INSERT INTO orders VALUES (-1, 0)")
-        wait_for(lambda: (-1, 0) in loaded("orders"), WAIT_SECONDS, "last row")
+        poll(lambda: (-1, 0) in loaded("orders"), WAIT_SECONDS, "last row")
         for table in "orders", "seat":
             assert loaded(table) == query(cluster.nodes[0], f"SELECT * FROM {table} ORDER BY id")

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from tests.lib.cluster_process import READY_SECONDS, ClusterProcess, http, query, wait_for
+from tests.fault.pacing import poll
+from tests.lib.cluster_process import READY_SECONDS, ClusterProcess, http, query
 from tests.lib.far_node import cut_off
 from tests.lib.forwarding import in_thread
 from tests.lib.machine_process import one_in_each, pids, rpc_addresses, stopped, wait_until_idle
@@ -16,8 +17,6 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from tests.lib.node_process import NodeProcess
-
-pytestmark = pytest.mark.slow
 
 
 def groups_at(node: NodeProcess, number: int) -> dict[int, str]:
@@ -47,13 +46,14 @@ def nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[NodeProcess
 
     try:
         cluster.start()
-        wait_for(is_spread, 2 * READY_SECONDS, "votes at all nodes")
+        poll(is_spread, 2 * READY_SECONDS, "votes at all nodes")
         yield made
         assert "Traceback" not in cluster.logs()
     finally:
         cluster.close()
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("fault", ["cut", "freeze"])
 @pytest.mark.parametrize(
     ("role", "numbers"),
@@ -65,7 +65,7 @@ def test_only_the_holders_in_lost_processes_are_ended(
 ) -> None:
     for each in nodes:
         wait_until_idle(each)
-    node = wait_for(lambda: [n for n in nodes if role in metadata_roles(n)], READY_SECONDS, role)[0]
+    node = poll(lambda: [n for n in nodes if role in metadata_roles(n)], READY_SECONDS, role)[0]
     other = next(each for each in nodes if each is not node)
     holders, blocks, plain = (one_in_each(node, 2) for _ in range(3))
     for number in range(2):

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 import psycopg
 import pytest
 
+from tests.fault.pacing import poll
 from tests.lib.cluster_process import ClusterProcess, query, running_cluster, wait_for
 
 if TYPE_CHECKING:
@@ -87,9 +88,10 @@ def difference(connection: psycopg.Connection, search: str, *, is_served: bool =
 class Clients:
     """One for each node: it writes, alone or in blocks, and compares searches with scans."""
 
-    def __init__(self, nodes: list[NodeProcess], seed: int) -> None:
+    def __init__(self, nodes: list[NodeProcess], seed: int, pause_seconds: float) -> None:
         self.faults: list[str] = []
         self.counts: Counter[str] = Counter()
+        self._pause_seconds = pause_seconds
         self._stop = threading.Event()
         self._threads = [
             threading.Thread(target=self._run, args=(node, random.Random(seed + number)))
@@ -116,7 +118,7 @@ class Clients:
         while not self._stop.wait(0.05):
             try:
                 with psycopg.connect(node.dsn(), autocommit=True) as connection:
-                    while not self._stop.is_set():
+                    while not self._stop.wait(self._pause_seconds):
                         self._step(connection, chance)
             except (psycopg.OperationalError, psycopg.errors.UniqueViolation):
                 self.counts["refused"] += 1  # Conflicts, and nodes that are gone.
@@ -150,13 +152,15 @@ def has_moved(cluster: ClusterProcess) -> bool:
 
 
 @pytest.mark.parametrize(
-    ("rounds", "options"),
+    ("rounds", "options", "pause_seconds"),
     [
-        pytest.param(1, "WITH (distribute_by = 'part')", id="short"),
-        pytest.param(6, "", id="long", marks=pytest.mark.slow),
+        pytest.param(1, "WITH (distribute_by = 'part')", 0.1, id="short"),
+        pytest.param(6, "", 0, id="long", marks=pytest.mark.slow),
     ],
 )
-def test_searches_equal_scans(tmp_path: Path, rounds: int, options: str) -> None:
+def test_searches_equal_scans(
+    tmp_path: Path, rounds: int, options: str, pause_seconds: float
+) -> None:
     seed = int(os.environ.get("SEED") or random.randrange(1 << 32))
     print(f"SEED={seed}")
     chance = random.Random(seed)
@@ -168,7 +172,7 @@ def test_searches_equal_scans(tmp_path: Path, rounds: int, options: str) -> None
         with first.connect().cursor().copy("COPY note FROM STDIN") as copy:
             for number in range(ROWS):
                 copy.write_row((number % 50, number, *values(chance)))
-        with Clients(cluster.nodes, seed) as clients:
+        with Clients(cluster.nodes, seed, pause_seconds) as clients:
             for _ in range(rounds):
                 for index in INDEXES:
                     query(first, f"DROP INDEX IF EXISTS {index.split()[0]}")
@@ -178,8 +182,8 @@ def test_searches_equal_scans(tmp_path: Path, rounds: int, options: str) -> None
                 victim = chance.choice(cluster.nodes[1:])
                 victim.kill()
                 victim.start()
-                wait_for(cluster.is_whole, PATIENCE_SECONDS, "all nodes")
-                wait_for(lambda: has_moved(cluster), PATIENCE_SECONDS, "the moves")
+                poll(cluster.is_whole, PATIENCE_SECONDS, "all nodes")
+                poll(lambda: has_moved(cluster), PATIENCE_SECONDS, "the moves")
                 clients.go_on()
         print(clients.counts)
         assert not clients.faults

@@ -13,6 +13,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from nodedb.storage.sharing.reader_locks import reader_pids
+from tests.fault.pacing import poll
 from tests.lib.cluster_process import READY_SECONDS, query, wait_for
 from tests.lib.machine_process import eventually, is_running, member_of, pids, stopped
 from tests.lib.node_process import running
@@ -21,6 +22,7 @@ from tests.lib.small_disk import fill_to_the_last_byte, small_disk
 pytestmark = [pytest.mark.timeout(600), pytest.mark.distribution("auto")]
 MIB = 1 << 20
 PROCESSES, ROWS = 3, 40
+PAUSE_SECONDS = 0.03
 FLAGS = "--processes", str(PROCESSES), "--disk-reserve-bytes", str(8 * MIB)
 TABLES = f"""CREATE TABLE t (id int PRIMARY KEY, n int, pad text); CREATE INDEX ON t (n);
     INSERT INTO t SELECT g, 0, repeat('x', 200) FROM generate_series(1, {ROWS}) g"""
@@ -43,7 +45,7 @@ class Load:
         while not self.is_over.is_set():
             try:
                 with psycopg.connect(self.node.dsn(), autocommit=True) as connection:
-                    while not self.is_over.wait(0.002):
+                    while not self.is_over.wait(PAUSE_SECONDS):
                         for text in texts:
                             self._check(connection, text)
             except PASSING as error:
@@ -80,7 +82,7 @@ class Load:
             processes = pids(self.node)
             return processes[int(name) if name.isdecimal() else 0], processes[busy[0]]
 
-        return wait_for(find, READY_SECONDS, "reads at a reader, beside writes")
+        return poll(find, READY_SECONDS, "reads at a reader, beside writes")
 
 
 @contextlib.contextmanager
@@ -114,7 +116,7 @@ def test_a_reader_and_then_the_owner_are_killed(store):
     with loaded(store) as load:
         for victim in (1, 0):
             os.kill(pid := load.await_readers()[victim], signal.SIGKILL)
-            wait_for(lambda pid=pid: not is_running(pid), READY_SECONDS, "end of the process")
+            poll(lambda pid=pid: not is_running(pid), READY_SECONDS, "end of the process")
         load.await_readers()
         assert "killing process" not in load.node.log()
 
@@ -124,7 +126,7 @@ def test_the_owner_and_then_a_reader_are_frozen(store):
         owner, _ = load.await_readers()
         [folder] = store.glob("**/data/readers.*")
         with stopped(owner):
-            wait_for(lambda: not reader_pids(folder), READY_SECONDS, "readers that have left")
+            poll(lambda: not reader_pids(folder), READY_SECONDS, "readers that have left")
         _, reader = load.await_readers()
         with stopped(reader):
             known = load.known
@@ -135,13 +137,12 @@ def test_the_owner_and_then_a_reader_are_frozen(store):
         load.await_readers()
 
 
-@pytest.mark.slow
 def test_an_owner_that_starts_again_kills_a_frozen_reader(store):
     with loaded(store) as load:
         owner, reader = load.await_readers()
         os.kill(reader, signal.SIGSTOP)
         os.kill(owner, signal.SIGKILL)
-        wait_for(lambda: not is_running(reader), READY_SECONDS, "end of the frozen reader")
+        poll(lambda: not is_running(reader), READY_SECONDS, "end of the frozen reader")
         load.await_readers()
         assert f"killing process {reader}" in load.node.log()
 
@@ -154,7 +155,7 @@ def test_readers_leave_a_full_disk_and_return(tmp_path):
             load.await_readers()
             with (disk / "other").open("wb") as file:
                 os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(disk).free - 30 * MIB)
-            wait_for(lambda: not any(disk.glob("**/readers.*")), READY_SECONDS, "readers' end")
+            poll(lambda: not any(disk.glob("**/readers.*")), READY_SECONDS, "readers' end")
             fill_to_the_last_byte(disk / "other")
             assert query(load.node, READS[0])[0][2] == ROWS
             (disk / "other").unlink()
