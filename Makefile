@@ -48,7 +48,7 @@ unexport WORKERS
 .PHONY: lint fmt wheel compiled test-compiled bench bench-cluster bench-scaling bench-application bench-disks bench-throughput bench-cliffs sim golden clean
 
 help: ## List the commands
-	@awk -F':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z0-9.-]+:.*## / {printf "  make %-17s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 setup: $(VENV)/.installed ## Create .venv with the nodedb command and the tools of development
 
@@ -112,7 +112,7 @@ test-programs: setup ## The tests of `make test` that use psql where it is insta
 test-thorough: setup ## The simulation, and the costly cases that `make test` leaves to CI
 	$(TESTING) --tier=thorough $(ARGS)
 
-test-e2e: setup $(VENV)/duckdb-client ## Clients, drivers, commands and the manual on real nodes; ON=cluster
+test-e2e: setup $(VENV)/duckdb-client ## Clients, commands, fuzzers, the console and the manual on real nodes; ON=cluster
 	$(TESTING) --tier=e2e $(ARGS)
 
 test-cluster: setup ## Clusters of several shapes, kills and other faults
@@ -139,7 +139,7 @@ test-kubernetes: setup ## docs/tasks/kubernetes.md on a real Kubernetes; TEST_KU
 	PATH="$(abspath $(VENV))/helm/bin:$$PATH" helm version --short
 	$(PYTEST) -vv tests/deploy/on_kubernetes.py $(ARGS)
 
-test-long: setup ## The tests marked slow, fuzzing and the browser: hours
+test-long: setup ## The soaks and the slow cases: hours
 	$(TESTING) --tier=long $(ARGS)
 
 test-all: setup ## Every tier
@@ -219,11 +219,25 @@ sim: setup ## Simulated clusters; RUNS=100 FROM=1 JOBS=1, or SEED=42; WORLD=tran
 	$(BIN)/python -m tests.simulation.run --world $(WORLD) $(if $(SEED),--seed $(SEED) -v,--runs $(RUNS) --from $(FROM)) \
 		--jobs $(JOBS)
 
-.PHONY: search
-search: SECONDS = 240
-search: JOBS = 2
-search: setup ## New seeds of simulations and fuzzers; SEED=commits SECONDS=240 JOBS=2
-	$(BIN)/python -m tests.search --seed $(or $(SEED),$$(git rev-list --count HEAD)) --seconds $(SECONDS) --jobs $(JOBS) $(ARGS)
+.PHONY: search search-whole
+search search-whole: JOBS = 2
+search search-whole: NUMBER = $(or $(SEED),$$(git rev-list --count HEAD))
+search: setup ## New seeds of simulations and fuzzers; SEED=commits JOBS=2 ARGS=--sample
+	$(BIN)/python -m tests.search --seed $(NUMBER) --jobs $(JOBS) $(ARGS)
+
+# Four searches in a row have every world, fuzzer and forced plan.
+search-whole: setup ## Before a release: all that the gate has only samples of; hours
+	for step in 0 1 2 3; do $(MAKE) search SEED=$$(($(NUMBER) + step)) || exit; done
+	$(MAKE) test-long
+	for kind in auto hash tenant; do $(MAKE) test-compiled ON=cluster DISTRIBUTION=$$kind \
+		TESTS="tests/oracle/test_oracle.py tests/isolation/test_isolation.py" ARGS="-m '' --compiled-plans=always" || exit; done
+	for kind in auto hash; do $(MAKE) test-e2e ON=cluster DISTRIBUTION=$$kind || exit; done
+	$(MAKE) test-3.14
+
+.PHONY: test-3.14
+test-3.14: setup ## `make test` under Python 3.14 from conda-forge, which the image uses
+	test -x $(VENV)/python-3.14/bin/python || micromamba create -qy -p $(CURDIR)/$(VENV)/python-3.14 -c conda-forge python=3.14
+	$(MAKE) test VENV=$(VENV)/on-3.14 PYTHON=$(CURDIR)/$(VENV)/python-3.14/bin/python ARGS="-m 'not programs' $(ARGS)"
 
 golden: setup ## Record the golden scripts again, then show what changed
 	GOLDEN_REWRITE=1 $(PYTEST) tests/golden tests/unit/sql || true

@@ -1,6 +1,5 @@
 """What holds for all tests: the options that choose them, their server, and their clean-up."""
 
-import argparse
 import functools
 import gc
 import os
@@ -14,9 +13,7 @@ from pathlib import Path
 import hypothesis
 import pytest
 
-from tests.lib import choosing, distributions, servers, tiers
-from tests.lib.budget import Budget
-from tests.lib.costs import CostRecorder
+from tests.lib import costs, distributions, servers, tiers
 from tests.lib.no_skips import NoSkips
 from tests.lib.node_process import PSQL, NodeProcess, SqlServer, fork_nodes
 
@@ -30,20 +27,11 @@ sys.dont_write_bytecode = False
 NodeProcess.wal_segment_bytes = 4 << 20
 _SEED = os.environ.get("TEST_SEED")
 """If it is set, tests draw their own seeds from it, so that a run repeats."""
-_FILES = pytest.StashKey[list[str]]()
-"""The test files that a run may collect, in its order; only if an option limits or orders them."""
 _ROTATION = servers.Rotation()
 _FIXTURES_DIRECTORIES: set[Path] = set()
 
 
 # Choosing tests
-
-
-def _share(text: str) -> tuple[int, int]:
-    number, _, count = text.partition("/")
-    if not (number.isdigit() and count.isdigit() and int(count)):
-        raise argparse.ArgumentTypeError("expected NUMBER/COUNT, such as 3/20")
-    return int(number), int(count)
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -75,23 +63,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="nodedb.compiled_plans of the servers that the fixture `serve` starts",
     )
     group.addoption(
-        "--since",
-        metavar="COMMIT",
-        help="begin with the test files that concern the folders that have changed since then",
-    )
-    group.addoption(
-        "--share",
-        type=_share,
-        metavar="NUMBER/COUNT",
-        help="of the other files, run only one share; consecutive numbers cover them all",
-    )
-    group.addoption(
-        "--budget",
-        type=float,
-        metavar="SECONDS",
-        help="begin no test after this time, except those that are marked every_run",
-    )
-    group.addoption(
         "--each-function",
         action="store_true",
         help="leave out soaks and slow cases, but for the first of a test that has no others",
@@ -110,29 +81,19 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.hypothesis_seed = _SEED
         random.seed(_SEED)
     option = config.option
-    if option.budget is not None:
-        config.pluginmanager.register(Budget(option.budget, float(config.getini("timeout"))))
     if option.record_costs:
-        config.pluginmanager.register(CostRecorder(option.record_costs))
+        config.pluginmanager.register(costs.CostRecorder(option.record_costs))
     if option.no_skips and not hasattr(config, "workerinput"):
         config.pluginmanager.register(NoSkips())
-    if option.since or option.share or option.budget is not None:
-        config.stash[_FILES] = choosing.files_of_run(
-            option.tier or tiers.FOLDERS, option.since, option.share, _SEED or ""
-        )
+    if option.each_function:
         option.loadscopereorder = False  # xdist would begin with the files that have most tests.
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
-    """Do not import the files of other tiers or shares."""
-    is_test_file = collection_path.match("test_*.py")
-    if is_test_file and _FILES in config.stash:
-        is_wanted = collection_path.relative_to(config.rootpath).as_posix() in config.stash[_FILES]
-    elif is_test_file or collection_path.is_dir():
-        is_wanted = tiers.may_have(config.option.tier or tiers.FOLDERS, collection_path)
-    else:
+    """Do not import the files of other tiers."""
+    if not collection_path.match("test_*.py") and not collection_path.is_dir():
         return None
-    return None if is_wanted else True
+    return None if tiers.may_have(config.option.tier or tiers.FOLDERS, collection_path) else True
 
 
 @pytest.hookimpl(wrapper=True)
@@ -150,8 +111,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     kept = [item for item in candidates if tiers.tier_of(item) in chosen]
     if config.option.cluster:
         kept = [item for item in kept if "serve" in item.fixturenames]
-    if _FILES in config.stash:
-        kept = choosing.sorted_items(kept, config.stash[_FILES], _SEED or "")
+    if config.option.each_function:
+        kept = costs.longest_first(kept)
     config.hook.pytest_deselected(items=list(set(items) - set(kept)))
     items[:] = kept
 

@@ -10,10 +10,13 @@ import json
 import os
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import pytest
+
+from tests.lib.no_skips import is_excused
+from tests.lib.repository import text_of
 
 
 def _cpu_seconds(pid: int) -> float:
@@ -44,8 +47,15 @@ class CostRecorder:
         return result
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if not report.passed:
-            self._outcome = report.outcome
+        if not report.passed and not hasattr(report, "wasxfail"):
+            self._outcome = "excused" if is_excused(report) else report.outcome
+
+
+def longest_first(items: Sequence[pytest.Item]) -> list[pytest.Item]:
+    """Order files by their times in ``tests/costs.txt``, so that all workers end together."""
+    rows = map(str.split, text_of("tests/costs.txt").splitlines()[1:])
+    seconds = {file: int(wall) for _, wall, _, file in rows}
+    return sorted(items, key=lambda item: -seconds.get(item.nodeid.partition("::")[0], 0))
 
 
 def main(paths: list[str]) -> None:

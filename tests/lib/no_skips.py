@@ -4,8 +4,6 @@ import re
 
 import pytest
 
-from tests.lib.budget import is_unreached
-
 EXCUSES = (
     # What a container or an account without privileges cannot do.
     "needs root",
@@ -26,6 +24,14 @@ EXCUSES = (
 )
 
 
+def reason_of(report: pytest.CollectReport | pytest.TestReport) -> str:
+    return report.longrepr[2].removeprefix("Skipped: ")
+
+
+def is_excused(report: pytest.CollectReport | pytest.TestReport) -> bool:
+    return report.skipped and re.search("|".join(EXCUSES), reason_of(report)) is not None
+
+
 class NoSkips:
     """Watches the reports of all workers."""
 
@@ -34,10 +40,8 @@ class NoSkips:
         self._has_run_any = False
 
     def pytest_collectreport(self, report: pytest.CollectReport | pytest.TestReport) -> None:
-        if report.skipped and not hasattr(report, "wasxfail") and not is_unreached(report):
-            reason = report.longrepr[2].removeprefix("Skipped: ")
-            if not re.search("|".join(EXCUSES), reason):
-                self._unexcused.setdefault(reason, report.nodeid)
+        if report.skipped and not hasattr(report, "wasxfail") and not is_excused(report):
+            self._unexcused.setdefault(reason_of(report), report.nodeid)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         self._has_run_any |= report.when == "call" and not report.skipped

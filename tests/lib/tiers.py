@@ -90,13 +90,14 @@ def mark_all_but_a_sample(cases: Sequence[pytest.Item]) -> None:
 def of_each_function(items: Sequence[pytest.Item]) -> list[pytest.Item]:
     """Return the cases that are not slow, and the first of each other test that is no soak."""
     fast = [item for item in items if not item.get_closest_marker("slow")]
-    covered, kept = {_function_of(item) for item in fast}, set(fast)
+    covered, kept = {function_of(item.nodeid) for item in fast}, set(fast)
     for item in items:
-        if _function_of(item) not in covered and not item.get_closest_marker("soak"):
-            covered.add(_function_of(item))
+        if function_of(item.nodeid) not in covered and not item.get_closest_marker("soak"):
+            covered.add(function_of(item.nodeid))
             kept.add(item)
     return [item for item in items if item in kept]
 
 
-def _function_of(item: pytest.Item) -> str:
-    return item.nodeid.partition("[")[0]
+def function_of(name: str) -> str:
+    """Return the name of a case without its parameters."""
+    return name.partition("[")[0]

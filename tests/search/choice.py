@@ -18,6 +18,8 @@ SEEDS_OF_A_SEARCH = 10_000
 """Search N has the seeds from 10,000 (N + 1) on. Lower ones are left to the tests."""
 MIXED_PLANS, WORLDS_OF_A_SEARCH, PROPERTY_TURNS = 6, 6, 3
 SEEDS_OF_A_WORLD = 3
+SAMPLE_STRIDE = 5
+"""It divides none of the periods in which fuzzers, worlds and files take turns."""
 
 _15, _18 = BINARIES / "postgres", postgres_18.FOLDER / "postgres"
 _WIRE = r"^(?:--generator \w+|decoders), seed \d+, case \d+|\.Unhealthy: \D*"
@@ -126,13 +128,19 @@ def seeds_of(number: int) -> range:
 
 
 def trials_of(number: int) -> list[Trial]:
-    """Return the trials, each family spread evenly over the list, so that any prefix is varied."""
+    """Return the trials, each family spread evenly over the list, so that a sample is varied."""
     seeds = iter(seeds_of(number))
     families = [
         list(family(number, seeds)) for family in (_whole, _planner, _other_fuzzers, _cheap)
     ]
     placed = [(at / len(each), trial) for each in families for at, trial in enumerate(each)]
     return [trial for _, trial in sorted(placed, key=lambda pair: pair[0])]
+
+
+def sample_of(number: int) -> list[Trial]:
+    """Return the few trials that a run of the gate takes, the dearest first."""
+    trials = trials_of(number)[number % SAMPLE_STRIDE :: SAMPLE_STRIDE]
+    return sorted(trials, key=lambda trial: -trial.cost)
 
 
 def _turn(items: Sequence, number: int, count: int) -> list:

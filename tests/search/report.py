@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from tests.search.expected_failures import ExpectedFailure
 from tests.search.search import Result, has_passed
-from tests.search.trial import HANG, Trial
+from tests.search.trial import HANG
 
 _LINES_AT_EACH_END = 80
 _COUNTED = ("faults", "operations")
@@ -24,7 +24,7 @@ def describe(result: Result) -> str:
     return "\n    ".join((line, *lines))
 
 
-def summary(trials: Sequence[Trial], results: Sequence[Result]) -> Iterator[str]:
+def summary(results: Sequence[Result]) -> Iterator[str]:
     counts, seconds, covered = Counter(), Counter(), defaultdict(set)
     for result in results:
         counts[result.trial.kind] += 1
@@ -32,8 +32,8 @@ def summary(trials: Sequence[Trial], results: Sequence[Result]) -> Iterator[str]
         for topic, name in result.trial.covers:
             if topic not in _COUNTED or re.search(rf"\b[1-9]\d* {name}\b", result.outcome.output):
                 covered[topic].add(name)
-    for kind, planned in Counter(trial.kind for trial in trials).items():
-        yield f"{kind}: {counts[kind]} of {planned} trials, {seconds[kind]:.0f} s of processor time"
+    for kind, count in counts.items():
+        yield f"{kind}: {count} trials, {seconds[kind]:.0f} s of processor time"
     for topic, names in sorted(covered.items()):
         yield f"covered {topic}: {', '.join(sorted(names))}"
     failed = [result for result in results if not result.has_passed]
@@ -41,8 +41,8 @@ def summary(trials: Sequence[Trial], results: Sequence[Result]) -> Iterator[str]
         yield from _failure(result)
     yield (
         f"search {'passed' if has_passed(results) else 'FAILED'}:"
-        f" {len(results) - len(failed)} passed, {len(failed)} failed,"
-        f" {len(trials) - len(results)} beyond the budget; {seconds.total():.0f} s of processor time"
+        f" {len(results) - len(failed)} passed, {len(failed)} failed;"
+        f" {seconds.total():.0f} s of processor time"
     )
 
 

@@ -1,7 +1,6 @@
-"""Runs trials within a budget, and reduces those that fail to their failing cases."""
+"""Runs trials, and reduces those that fail to their failing cases."""
 
 import threading
-import time
 from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import dataclass, field
@@ -37,26 +36,19 @@ class Search:
     patience: Callable[[Trial], float] = patience
     _stop: threading.Event = field(default_factory=threading.Event, init=False)
 
-    def run(
-        self,
-        trials: Sequence[Trial],
-        seconds: float,
-        jobs: int,
-        clock: Callable[[], float] = time.monotonic,
-    ) -> Iterator[Result]:
-        """Yield results as they come. A trial begins only if its cost fits the seconds left."""
-        deadline = clock() + seconds
+    def run(self, trials: Sequence[Trial], jobs: int) -> Iterator[Result]:
+        """Yield results as they come."""
 
-        def within_budget(trial: Trial) -> Result | None:
+        def unless_stopped(trial: Trial) -> Result | None:
             if missing := [str(path) for path in trial.needs if not path.exists()]:
                 return Result(trial, Outcome(1, f"it needs {' and '.join(missing)}"))
-            if self._stop.is_set() or clock() + trial.cost > deadline:
+            if self._stop.is_set():
                 return None
             return self._reduced(self.attempt(trial))
 
         with ThreadPoolExecutor(jobs) as pool:
             try:
-                futures = [pool.submit(within_budget, trial) for trial in trials]
+                futures = [pool.submit(unless_stopped, trial) for trial in trials]
                 yield from filter(None, (each.result() for each in as_completed(futures)))
             finally:
                 self._stop.set()

@@ -2,13 +2,12 @@
 
 import itertools
 import re
-from collections import Counter
 
 import pytest
 
 from tests.lib.forced_plans import SEARCHED_FORCES
 from tests.lib.repository import ROOT
-from tests.search.choice import KINDS, property_files, seeds_of, trials_of
+from tests.search.choice import KINDS, property_files, sample_of, seeds_of, trials_of
 from tests.search.trial import Outcome
 from tests.simulation.run import WORLDS
 from tests.simulation.whole.faults import FAULTS
@@ -72,12 +71,16 @@ def test_every_fuzzer_and_property_test_has_its_turn(searches):
     assert {trial.kind for trials in searches[:2] for trial in trials} == set(KINDS)
 
 
-def test_a_search_takes_about_eight_minutes_and_its_first_half_is_varied(searches):
+def test_a_search_takes_about_eight_minutes(searches):
     for trials in searches:
         assert 7 * 60 < sum(trial.cost for trial in trials) < 9.5 * 60
-        first = Counter(trial.kind for trial in trials[: len(trials) // 2])
-        assert first["whole"] >= 5
-        assert first.keys() > {"sql", "plans", "worlds", "properties"}
+
+
+@pytest.mark.thorough
+def test_the_samples_of_ten_runs_have_every_kind():
+    samples = [sample_of(number) for number in range(2500, 2510)]
+    assert {trial.kind for trials in samples for trial in trials} == set(KINDS)
+    assert all(sum(trial.cost for trial in trials) < 4 * 60 for trials in samples)
 
 
 @pytest.mark.parametrize("text", ["the conductor died", "n1 has logged:\nbackground task failed"])

@@ -1,6 +1,5 @@
 """A search's verdicts, with small programs as trials."""
 
-import itertools
 import select
 import socket
 import threading
@@ -25,9 +24,9 @@ def trial_of(program, *options, **changes):
     return replace(Trial("fake", ("-S", "-c", program, *options), FINDING, 1), **changes)
 
 
-def search(*trials, seconds=100, patience=100):
-    results = list(Search(lambda _: patience).run(trials, seconds, 1))
-    return has_passed(results), "\n".join(report.summary(trials, results))
+def search(*trials, patience=100):
+    results = list(Search(lambda _: patience).run(trials, 1))
+    return has_passed(results), "\n".join(report.summary(results))
 
 
 def entries_in(summary):
@@ -101,19 +100,10 @@ def test_no_child_outlives_its_trial():
             assert connection.recv(1) == b""
 
 
-def test_a_missing_program_fails_even_beyond_the_budget(tmp_path):
-    is_passed, summary = search(trial_of(PASSES, needs=(tmp_path / "postgres",)), seconds=0)
+def test_a_missing_program_fails_the_search(tmp_path):
+    is_passed, summary = search(trial_of(PASSES, needs=(tmp_path / "postgres",)))
     assert not is_passed
     assert f"it needs {tmp_path}/postgres" in summary
-
-
-@pytest.mark.parametrize(("seconds", "kinds"), [(0, ""), (3.5, "a"), (4.5, "ac"), (100, "abcd")])
-def test_a_trial_begins_only_if_its_cost_fits_the_budget(seconds, kinds):
-    trials = [trial_of(PASSES, kind=kind, cost=9 if kind == "b" else 1) for kind in "abcd"]
-    results = list(Search().run(trials, seconds, 1, clock=itertools.count().__next__))
-    assert {result.trial.kind for result in results} == set(kinds)
-    assert has_passed(results) == bool(kinds)
-    assert f"{4 - len(kinds)} beyond the budget" in list(report.summary(trials, results))[-1]
 
 
 def test_only_the_faults_that_have_struck_count_as_covered():
