@@ -13,7 +13,9 @@ from pathlib import Path
 import hypothesis
 import pytest
 
-from tests.lib import costs, distributions, servers, tiers
+from tests.lib import choosing, distributions, servers, tiers
+from tests.lib.budget import Budget
+from tests.lib.costs import CostRecorder
 from tests.lib.no_skips import NoSkips
 from tests.lib.node_process import PSQL, NodeProcess, SqlServer, fork_nodes
 
@@ -27,6 +29,8 @@ sys.dont_write_bytecode = False
 NodeProcess.wal_segment_bytes = 4 << 20
 _SEED = os.environ.get("TEST_SEED")
 """If it is set, tests draw their own seeds from it, so that a run repeats."""
+_FILES = pytest.StashKey[list[str]]()
+"""The test files that a run may collect, in its order; only if an option limits or orders them."""
 _ROTATION = servers.Rotation()
 _FIXTURES_DIRECTORIES: set[Path] = set()
 
@@ -63,6 +67,17 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="nodedb.compiled_plans of the servers that the fixture `serve` starts",
     )
     group.addoption(
+        "--since",
+        metavar="COMMIT",
+        help="begin with the test files that concern the folders that have changed since then",
+    )
+    group.addoption(
+        "--budget",
+        type=float,
+        metavar="SECONDS",
+        help="begin no test after this time, except those that are marked every_run",
+    )
+    group.addoption(
         "--each-function",
         action="store_true",
         help="leave out soaks and slow cases, but for the first of a test that has no others",
@@ -81,19 +96,29 @@ def pytest_configure(config: pytest.Config) -> None:
         config.option.hypothesis_seed = _SEED
         random.seed(_SEED)
     option = config.option
+    if option.budget is not None:
+        config.pluginmanager.register(Budget(option.budget, float(config.getini("timeout"))))
     if option.record_costs:
-        config.pluginmanager.register(costs.CostRecorder(option.record_costs))
+        config.pluginmanager.register(CostRecorder(option.record_costs))
     if option.no_skips and not hasattr(config, "workerinput"):
         config.pluginmanager.register(NoSkips())
-    if option.each_function:
+    if option.since or option.budget is not None:
+        config.stash[_FILES] = choosing.files_of_run(
+            option.tier or tiers.FOLDERS, option.since, _SEED or ""
+        )
         option.loadscopereorder = False  # xdist would begin with the files that have most tests.
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Do not import the files of other tiers."""
-    if not collection_path.match("test_*.py") and not collection_path.is_dir():
+    is_test_file = collection_path.match("test_*.py")
+    if is_test_file and _FILES in config.stash:
+        is_wanted = collection_path.relative_to(config.rootpath).as_posix() in config.stash[_FILES]
+    elif is_test_file or collection_path.is_dir():
+        is_wanted = tiers.may_have(config.option.tier or tiers.FOLDERS, collection_path)
+    else:
         return None
-    return None if tiers.may_have(config.option.tier or tiers.FOLDERS, collection_path) else True
+    return None if is_wanted else True
 
 
 @pytest.hookimpl(wrapper=True)
@@ -111,8 +136,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     kept = [item for item in candidates if tiers.tier_of(item) in chosen]
     if config.option.cluster:
         kept = [item for item in kept if "serve" in item.fixturenames]
-    if config.option.each_function:
-        kept = costs.longest_first(kept)
+    if _FILES in config.stash:
+        kept = choosing.sorted_items(kept, config.stash[_FILES], _SEED or "")
     config.hook.pytest_deselected(items=list(set(items) - set(kept)))
     items[:] = kept
 

@@ -28,4 +28,6 @@ jobs:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - name: Run all stages
+        env:
+          CI_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
         run: git config --global --add safe.directory "$PWD" && .ci/run

@@ -19,7 +19,6 @@ from nodedb.cli.backup.restore_staged import Restore
 from tests.e2e.test_ddl_dump import dump
 from tests.lib.cluster_process import query, running_cluster, wait_for
 from tests.lib.forked_commands import run_forked
-from tests.lib.forking import NodeParents
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 
 if TYPE_CHECKING:
@@ -121,21 +120,15 @@ def url_of(node: NodeProcess) -> str:
     return f"postgresql://nodedb@{node.host}:{node.port}/nodedb"
 
 
-def _run(arguments: list[str]) -> subprocess.CompletedProcess[str]:
-    """Fork the command, except in the tests of upgrades, where each node has its own parents."""
-    may_fork = isinstance(NodeProcess.parents, NodeParents)
-    return (run_forked if may_fork else run_to_end)(arguments)
-
-
 def back_up(node: NodeProcess, directory: Path) -> str:
-    done = _run(["backup", "--url", url_of(node), str(directory)])
+    done = run_forked(["backup", "--url", url_of(node), str(directory)])
     assert done.returncode == 0, done.stderr
-    assert _run(["backup", "verify", str(directory)]).returncode == 0
+    assert run_forked(["backup", "verify", str(directory)]).returncode == 0
     return done.stdout
 
 
 def restore(node: NodeProcess, directory: Path, *more: str) -> None:
-    done = _run(["restore", "--url", url_of(node), str(directory), *more])
+    done = run_forked(["restore", "--url", url_of(node), str(directory), *more])
     assert done.returncode == 0, done.stderr
 
 

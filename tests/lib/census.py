@@ -22,12 +22,14 @@ def main(collected_path: str, records_path: str) -> int:
         by_outcome[outcome].add(function_of(name))
     executed = by_outcome["passed"] | by_outcome["failed"]
     excused = collected & by_outcome["excused"] - executed
-    missing = collected - executed - excused
+    unreached = collected & by_outcome["unreached"] - executed - excused
+    missing = collected - executed - excused - unreached
     for name in sorted(excused | missing):
         print(f"{'excused' if name in excused else 'FAILED, as no stage runs it'}: {name}")
     print(
         f"{len(collected)} test functions collected, {len(collected & executed)} executed"
         + (f", {len(excused)} not possible on this machine" if excused else "")
+        + (f", {len(unreached)} unreached" if unreached else "")
     )
     return int(bool(missing) or not collected)
 

@@ -10,13 +10,13 @@ import json
 import os
 import sys
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
+from tests.lib.budget import is_unreached
 from tests.lib.no_skips import is_excused
-from tests.lib.repository import text_of
 
 
 def _cpu_seconds(pid: int) -> float:
@@ -47,21 +47,16 @@ class CostRecorder:
         return result
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
-        if not report.passed and not hasattr(report, "wasxfail"):
+        if is_unreached(report):
+            self._outcome = "unreached"
+        elif not report.passed and not hasattr(report, "wasxfail"):
             self._outcome = "excused" if is_excused(report) else report.outcome
-
-
-def longest_first(items: Sequence[pytest.Item]) -> list[pytest.Item]:
-    """Order files by their times in ``tests/costs.txt``, so that all workers end together."""
-    rows = map(str.split, text_of("tests/costs.txt").splitlines()[1:])
-    seconds = {file: int(wall) for _, wall, _, file in rows}
-    return sorted(items, key=lambda item: -seconds.get(item.nodeid.partition("::")[0], 0))
 
 
 def main(paths: list[str]) -> None:
     """Print the files, the dearest first. A test's last record counts."""
     lines = (line for path in paths for line in Path(path).read_text().splitlines())
-    records = {name: costs for name, _, *costs in map(json.loads, lines)}
+    records = {name: costs for name, how, *costs in map(json.loads, lines) if how != "unreached"}
     by_file = collections.defaultdict(list)
     for name, costs in records.items():
         by_file[name.partition("::")[0]].append(costs)

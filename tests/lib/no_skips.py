@@ -4,6 +4,8 @@ import re
 
 import pytest
 
+from tests.lib.budget import is_unreached
+
 EXCUSES = (
     # What a container or an account without privileges cannot do.
     "needs root",
@@ -40,7 +42,8 @@ class NoSkips:
         self._has_run_any = False
 
     def pytest_collectreport(self, report: pytest.CollectReport | pytest.TestReport) -> None:
-        if report.skipped and not hasattr(report, "wasxfail") and not is_excused(report):
+        is_intended = hasattr(report, "wasxfail") or is_excused(report) or is_unreached(report)
+        if report.skipped and not is_intended:
             self._unexcused.setdefault(reason_of(report), report.nodeid)
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:

@@ -1,29 +1,23 @@
-"""Each promise to clients names a test that the gate runs, which is any but a soak."""
+"""CI has no time for all tests, so each promise to clients needs one that it always runs."""
 
-import ast
 import re
 
-from tests.lib.repository import ROOT, text_of
+from tests.lib.repository import text_of
+from tests.lib.tiers import TESTS, may_have, tier_of_path
 
 
-def has_test_in_the_gate(name: str) -> bool:
-    path = ROOT / name
+def is_in_every_run(name: str) -> bool:
+    path = TESTS / name
     if path.is_dir():
-        files = path.rglob("test_*.py")
-        return any(has_test_in_the_gate(str(file.relative_to(ROOT))) for file in files)
-    text = text_of(name)
-    return not re.search(r"^pytestmark = .*mark\.soak", text, re.M) and any(
-        isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef)
-        and node.name.startswith("test_")
-        and "pytest.mark.soak" not in map(ast.unparse, node.decorator_list)
-        for node in ast.parse(text).body
-    )
+        return any(may_have(["quick"], file) for file in path.rglob("test_*.py"))
+    is_marked = re.search(r"^pytestmark = .*mark\.every_run", text_of(f"tests/{name}"), re.M)
+    return may_have(["quick"], path) or (tier_of_path(path) == "e2e" and bool(is_marked))
 
 
-def test_each_promise_has_a_test_in_the_gate() -> None:
+def test_each_promise_has_a_test_in_every_run() -> None:
     page = text_of("docs/design/protocol.md")
     section = page.partition("\n## Promises\n")[2].partition("\n## ")[0]
     rows = re.findall(r"^\|.*", section, re.M)[2:]
     assert rows
     for row in rows:
-        assert any(map(has_test_in_the_gate, re.findall(r"`(tests/[^`:]+)", row))), row
+        assert any(map(is_in_every_run, re.findall(r"`tests/([^`:]+)", row))), row
