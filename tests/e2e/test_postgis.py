@@ -214,21 +214,13 @@ def test_a_user_s_own_geometry(spatial: NodeProcess) -> None:
 
 
 @needs_pg_dump
-@pytest.mark.parametrize(
-    "needless",
-    ["srid NOT IN (4269, 4326, 990001)", pytest.param("false", marks=pytest.mark.slow)],
-    ids=["few systems", "all systems"],
-)
-def test_dump_and_backup(tmp_path: Path, needless: str) -> None:
-    """With all rows of ``spatial_ref_sys``, pg_dump's search for the added ones takes long."""
+def test_dump_and_backup(tmp_path: Path) -> None:
     count = "SELECT count(*) FROM gis.spatial_ref_sys"
-    thin_out = f"DELETE FROM gis.spatial_ref_sys WHERE {needless}"
     with running(tmp_path / "store") as node:
         for text in ("CREATE DATABASE atlas", "CREATE DATABASE dumped"):
             rows(node, text, "nodedb")
         node.connect(dbname="atlas").execute(OBJECTS)
         whole = rows(node, count)
-        rows(node, thin_out)
         expected, archive = dump(node, "atlas"), tmp_path / "archive"
         for command in (
             ("pg_dump", "-Fc", "-f", archive, node.dsn(dbname="atlas")),
@@ -236,7 +228,6 @@ def test_dump_and_backup(tmp_path: Path, needless: str) -> None:
         ):
             subprocess.run(command, check=True, timeout=120)
         assert rows(node, count, "dumped") == whole
-        rows(node, thin_out, "dumped")
         back_up(node, tmp_path / "backup")
         restore(node, tmp_path / "backup", "--database", "atlas=restored")
         for database in ("dumped", "restored"):

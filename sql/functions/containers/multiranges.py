@@ -3,6 +3,7 @@
 Source: PostgreSQL docs, "Range Functions and Operators".
 """
 
+from bisect import bisect_right
 from collections.abc import Callable
 from typing import Any, Final
 
@@ -167,8 +168,9 @@ def _register_relations() -> None:
 @implements("multirange_contains_elem(anymultirange,anyelement)", types=True)
 def _contains_element(value: MultirangeValue, element: Datum, *, types: Types) -> bool:
     key = _key_of(types[0])
-    point = (1, element if key is None else key(element))
-    return any(begin <= (*point, 0) < end for begin, end in [cuts(each, key) for each in value])
+    point = (1, element if key is None else key(element), 0)
+    begun_count = bisect_right(value, point, key=lambda each: cuts(each, key)[0])
+    return begun_count > 0 and point < cuts(value[begun_count - 1], key)[1]
 
 
 @implements("elem_contained_by_multirange(anyelement,anymultirange)", types=True)
