@@ -1,7 +1,7 @@
 """The pytest plugin behind ``--budget``: no test begins after so many seconds.
 
 A test with a longer time limit than the default has to begin earlier by the difference.
-A test marked ``every_run`` runs all the same, unless it is slow. The summary counts the others as "unreached".
+A test marked ``every_run`` or ``canary`` runs all the same, unless it is slow. The summary counts the others as "unreached".
 """
 
 import time

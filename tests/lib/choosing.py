@@ -102,4 +102,4 @@ def stands_alone(item: pytest.Item) -> bool:
 def is_required(item: pytest.Item) -> bool:
     """Tell whether a test runs whatever the budget, which its slow cases do not."""
     markers = {marker.name for marker in item.iter_markers()}
-    return "every_run" in markers and "slow" not in markers
+    return not markers.isdisjoint({"every_run", "canary"}) and "slow" not in markers
