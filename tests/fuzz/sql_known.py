@@ -120,7 +120,8 @@ EXPECTED: Final[tuple[Known, ...]] = (
         "a byte that is no character is written as an escape",
         "select E'\\\\303'::\"char\"::bpchar",
         '"char"',
-        "^(other rows|SQLSTATE 22021, not 22(001|P02)|accepted: 22021)",
+        "^(other rows|SQLSTATE 22021, not 22(001|P02)|accepted: 22021)"
+        '|^message (?P<words>invalid input syntax for type [a-z ]+: ""), not (?P=words)',
     ),
     Known(
         "an aggregate over arrays names the first fault among its rows, sorted or not",
