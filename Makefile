@@ -188,11 +188,11 @@ compiled: wheel ## Install it in build/compiled, with what the tests need
 # In a copy of the tests without the packages beside it: their source would be imported instead.
 # The golden names and formats are read from that source, so they are left out.
 test-compiled: compiled ## Clients, golden scripts, corpus and generator against it; TESTS=tests/e2e ON=cluster
-	rm -rf $(COMPILED)/tree && mkdir $(COMPILED)/tree
-	cp -R tests bench tools docs deploy pyproject.toml $(COMPILED)/tree
-	rm $(COMPILED)/tree/tests/golden/names/test_*.py $(COMPILED)/tree/tests/golden/formats/test_*.py
-	cd $(COMPILED)/tree && ../bin/python -m nodedb version --build | grep ', compiled$$'
-	cd $(COMPILED)/tree && $(abspath $(COMPILED))/bin/python -m pytest -m 'not slow' $(CHOICES) $(TESTS) $(ARGS)
+	rm -rf $(COMPILED)/on-$(ON) && mkdir $(COMPILED)/on-$(ON)
+	cp -R tests bench tools docs deploy pyproject.toml $(COMPILED)/on-$(ON)
+	rm $(COMPILED)/on-$(ON)/tests/golden/names/test_*.py $(COMPILED)/on-$(ON)/tests/golden/formats/test_*.py
+	cd $(COMPILED)/on-$(ON) && ../bin/python -m nodedb version --build | grep ', compiled$$'
+	cd $(COMPILED)/on-$(ON) && $(abspath $(COMPILED))/bin/python -m pytest -m 'not slow' $(CHOICES) $(TESTS) $(ARGS)
 
 bench: setup ## Side by side with PostgreSQL 15; NAME=one SECONDS=10 ARGS=--full
 	$(BIN)/python -m bench.side_by_side --seconds $(SECONDS) $(if $(NAME),--name $(NAME)) $(ARGS)

@@ -198,8 +198,9 @@ def wait_members(project: str, *node_ids: int) -> None:
     assert sql(project, f"node{node_ids[-1] % 10}", "SELECT sum(id) FROM t") == "500500"
 
 
-@pytest.mark.slow
+@pytest.mark.soak
 def test_the_manual_grows_shrinks_and_replaces(tmp_path: Path, request) -> None:
+    """It waits for minutes. ``tests/cluster/test_operator.py`` has the steps without containers."""
     grow, shrink, clean_up, replace = (
         block.text
         for block in blocks_of("docs/tasks/install.md")
