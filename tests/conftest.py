@@ -5,6 +5,7 @@ import gc
 import os
 import random
 import shutil
+import signal
 import sys
 import zlib
 from collections.abc import Iterator
@@ -25,6 +26,9 @@ gc.set_threshold(20_000, 20, 100)
 # Without bytecode, each of the many processes that tests start would compile its libraries anew.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 sys.dont_write_bytecode = False
+# A shell has its background jobs ignore SIGINT, and the commands that tests interrupt would inherit that.
+if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
+    signal.signal(signal.SIGINT, signal.default_int_handler)
 # A node allocates two segments and fills one with zeros: at the default size that is 128 MiB.
 NodeProcess.wal_segment_bytes = 4 << 20
 _SEED = os.environ.get("TEST_SEED")

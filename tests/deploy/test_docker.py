@@ -200,7 +200,7 @@ def wait_members(project: str, *node_ids: int) -> None:
 
 @pytest.mark.soak
 def test_the_manual_grows_shrinks_and_replaces(tmp_path: Path, request) -> None:
-    """It waits for minutes. ``tests/cluster/test_operator.py`` has the steps without containers."""
+    """It waits for minutes. ``tests/cluster/test_decommission.py`` needs no containers."""
     grow, shrink, clean_up, replace = (
         block.text
         for block in blocks_of("docs/tasks/install.md")
