@@ -52,6 +52,7 @@ from nodedb.session.request import Request
 from nodedb.session.simple import SimpleQueries
 from nodedb.session.statements.ddl.temporary import try_to_drop_temporary
 from nodedb.session.statements.transaction_control.committing import commit, finish_deferred
+from nodedb.session.statements.transaction_control.snapshots import listed_catalog
 from nodedb.session.statements.utility import columns_of
 from nodedb.txn.encoding.damage import damage_error
 from sql.ast.deparse_names import printing_as
@@ -91,6 +92,7 @@ if TYPE_CHECKING:
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.context.statistics.database_statistics import SessionEnding
     from nodedb.session.fast_path.choice import FastStatement
+    from sql.access.session_catalog import SessionCatalog
     from sql.catalog.descriptor import Table
     from sql.functions.programs import RoutineCaller
     from sql.types.base import Datum, SqlType
@@ -724,12 +726,15 @@ class _SessionRegResolver:
         self._session = session
 
     def output(self, sql_type: SqlType, oid: int) -> str | None:
-        """Return the name of an object, None when there is none."""
+        """Return the name of an object, None when there is none.
+
+        An object that a dump still lists keeps its name after it was dropped.
+        """
         catalog = self._session.catalog()
-        write = RegResolver(catalog).output
-        if sql_type.kind != "e":
-            write = printing_as(catalog.postgres, write)
-        return write(sql_type, oid)
+        name = _name_in(catalog, sql_type, oid)
+        if name is None and (older := listed_catalog(self._session)) is not None:
+            return _name_in(catalog.over(older), sql_type, oid)
+        return name
 
     def input(self, sql_type: SqlType, text: str) -> int:
         """Return the OID of a name; PostgreSQL's error when there is no such object."""
@@ -738,6 +743,13 @@ class _SessionRegResolver:
     def fields(self, sql_type: SqlType) -> Fields | None:
         """Return the fields of a composite type."""
         return fields_of(self._session.catalog(), sql_type)
+
+
+def _name_in(catalog: SessionCatalog, sql_type: SqlType, oid: int) -> str | None:
+    write = RegResolver(catalog).output
+    if sql_type.kind != "e":
+        write = printing_as(catalog.postgres, write)
+    return write(sql_type, oid)
 
 
 def _spread(formats: Sequence[int], columns: tuple[ResultColumn, ...] | None) -> Sequence[int]:

@@ -180,6 +180,9 @@ class Catalog(Protocol):
     def relation_by_id(self, relation_id: int) -> BindableRelation | None:
         """Find a relation by OID, virtual tables included."""
 
+    def over(self, snapshot: CatalogSnapshot) -> Catalog:
+        """Return the session's view of another snapshot."""
+
     def speaking(self, postgres: PostgresVersion) -> Catalog:
         """Return the catalog as a session of another version sees it."""
 

@@ -500,6 +500,22 @@ class ExecutionContext(ByReference):
         self.synchronous_calls = 0
         """Repeated plans that were run since the last checkpoint (``sql.executor.node``)."""
 
+    def over(self, catalog: Catalog) -> ExecutionContext:
+        """Return the same context with another catalog, and with a cache of its own."""
+        return ExecutionContext(
+            parameters=self.parameters,
+            catalog=catalog,
+            format_context=self.format,
+            session=self.session,
+            store=self.store,
+            memory=self.memory,
+            clock=self.clock,
+            statement_timestamp=self.statement_timestamp,
+            transaction_timestamp=self.transaction_timestamp,
+            rng=self.random,
+            checkpoint=self.checkpoint,
+        )
+
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:
         """Return the rows of a view that all nodes add to; they are asked once per execution."""
         key = "cluster rows", view

@@ -101,6 +101,23 @@ def test_objects_work_after_a_dump_of_postgresql_is_restored(server: str) -> Non
     assert use(restored) == RECORDED_USE.read_text()
 
 
+def test_a_dump_has_the_definitions_of_its_snapshot(dumped_node: SqlServer) -> None:
+    dsn = new_database(dumped_node.dsn(), "migrated", (FOLDER / "library.sql").read_text())
+    before = run("pg_dump", dsn, "--schema-only")
+    with dumped_node.connect(dbname="migrated") as exporter:
+        exporter.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
+        (snapshot,) = exporter.execute("SELECT pg_export_snapshot()").fetchone()
+        execute(dsn, (FOLDER / "library_migration.sql").read_text())
+        during = run("pg_dump", dsn, "--schema-only", f"--snapshot={snapshot}")
+    assert comparable(during) == comparable(before)
+    assert len(run("pg_dump", dsn, "--schema-only")) < len(before) * 0.8
+
+
+def test_options_of_toast_tables_are_left_out(server: str) -> None:
+    table = "CREATE TABLE t (s text) WITH (toast.autovacuum_enabled = off, fillfactor = 70)"
+    assert "WITH (fillfactor='70');" in dump(new_database(server, "toasted", table))
+
+
 def test_restore_replaces_what_is_there(server: str, archive: Path) -> None:
     target = new_database(server, "cleaned", "")
     assert run("pg_restore", target, archive) == ""

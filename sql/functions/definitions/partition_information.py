@@ -16,6 +16,7 @@ from sql.catalog.inheritance.partitioned_indexes import (
     partitions_of,
 )
 from sql.errors import InternalError, InvalidParameterValue
+from sql.functions.definitions.as_listed import describes
 from sql.functions.definitions.partition_constraints import partition_constraint
 from sql.functions.definitions.relations import key_text
 from sql.functions.definitions.stored_text import shown, tree_text
@@ -30,7 +31,7 @@ if TYPE_CHECKING:
 _DEFAULT_TABLESPACE: Final = 1663
 
 
-@implements("pg_get_partkeydef(oid)", context=True)
+@describes("pg_get_partkeydef(oid)")
 def _key_definition(context: ExecutionContext, oid: int) -> str | None:
     table = context.catalog.snapshot.table(oid)
     if table is None or table.partitioning is None:
@@ -42,7 +43,7 @@ def _key_definition(context: ExecutionContext, oid: int) -> str | None:
     return shown(context, f"{table.partitioning.strategy.upper()} ({', '.join(keys)})")
 
 
-@implements("pg_get_partition_constraintdef(oid)", context=True)
+@describes("pg_get_partition_constraintdef(oid)")
 def _constraint_definition(context: ExecutionContext, oid: int) -> str | None:
     table = context.catalog.snapshot.table(oid)
     constraint = None if table is None else partition_constraint(context.catalog, table)

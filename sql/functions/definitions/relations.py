@@ -40,6 +40,7 @@ from sql.catalog.lookup.standard_domains import standard_domain_of_check
 from sql.catalog.lookup.types import stored_type_name
 from sql.catalog.packaging.extensions import Extension
 from sql.functions.context import ExecutionContext
+from sql.functions.definitions.as_listed import as_listed, describes
 from sql.functions.definitions.node_trees import printable_text
 from sql.functions.definitions.partition_texts import referenced_bound
 from sql.functions.definitions.policies import POLICY_TREE, policy_tree_text
@@ -138,7 +139,7 @@ def _exclusion(context: ExecutionContext, table: Table, index: Index, *, pretty:
     return shown(context, text + timing)
 
 
-@implements("pg_get_constraintdef(oid)", "pg_get_constraintdef(oid,bool)", context=True)
+@describes("pg_get_constraintdef(oid)", "pg_get_constraintdef(oid,bool)")
 def _constraint_definition(context: ExecutionContext, oid: int, pretty: bool = False) -> str | None:  # noqa: FBT001, FBT002
     if found := find_not_null(context.catalog.snapshot, oid):
         return not_null_text(*found)
@@ -229,7 +230,7 @@ def key_text(
     return text + (" NULLS FIRST" if key.nulls_first else "")
 
 
-@implements("pg_get_indexdef(oid)", "pg_get_indexdef(oid,int4,bool)", context=True)
+@describes("pg_get_indexdef(oid)", "pg_get_indexdef(oid,int4,bool)")
 def _index_definition(
     context: ExecutionContext,
     oid: int,
@@ -273,9 +274,7 @@ def _index_definition(
     return shown(context, text)
 
 
-@implements(
-    "pg_get_viewdef(oid)", "pg_get_viewdef(oid,bool)", "pg_get_viewdef(oid,int4)", context=True
-)
+@describes("pg_get_viewdef(oid)", "pg_get_viewdef(oid,bool)", "pg_get_viewdef(oid,int4)")
 def view_definition(
     context: ExecutionContext,
     oid: int,
@@ -302,10 +301,12 @@ def _view_definition_by_name(
     name: str,
     pretty: bool = False,  # noqa: FBT001, FBT002
 ) -> str | None:
-    return view_definition(context, RegResolver(context.catalog).relation_id(name), pretty)
+    oid = RegResolver(context.catalog).relation_id(name)
+    text: str | None = as_listed(view_definition)(context, oid, pretty)
+    return text
 
 
-@implements("pg_get_expr(pg_node_tree,oid)", "pg_get_expr(pg_node_tree,oid,bool)", context=True)
+@describes("pg_get_expr(pg_node_tree,oid)", "pg_get_expr(pg_node_tree,oid,bool)")
 def _expression_text(
     context: ExecutionContext,
     expression: str,

@@ -13,6 +13,7 @@ from sql.ast.deparse_names import quote_identifier, quote_literal
 from sql.ast.query import DmlStatement, Expression, Select
 from sql.catalog.symbols.names import shown_code
 from sql.errors import WrongObjectType
+from sql.functions.definitions.as_listed import as_listed
 from sql.functions.definitions.stored_text import (
     shown,
     statement_text,
@@ -157,8 +158,10 @@ def _definition(context: ExecutionContext, routine: Routine) -> str:
     return "".join(f"{line}\n" for line in lines if line)
 
 
-def _is_visible(context: ExecutionContext, routine: Routine) -> bool:
-    return is_overload_visible(context.catalog, routine)
+@implements("pg_function_is_visible(oid)", context=True)
+def _is_visible(context: ExecutionContext, oid: int) -> bool | None:
+    routine = routine_by_oid(context.catalog.snapshot, oid, context.catalog.postgres)
+    return None if routine is None else is_overload_visible(context.catalog, routine)
 
 
 @implements("pg_operator_is_visible(oid)", context=True)
@@ -174,7 +177,7 @@ def _register(signature: str, function: Callable[..., object]) -> None:
         routine = routine_by_oid(context.catalog.snapshot, oid, context.catalog.postgres)
         return None if routine is None else function(context, routine, *rest)
 
-    register(signature, by_oid, context=True)
+    register(signature, as_listed(by_oid), context=True)
 
 
 _register("pg_get_functiondef(oid)", _definition)
@@ -183,4 +186,3 @@ _register("pg_get_function_identity_arguments(oid)", _identity_arguments)
 _register("pg_get_function_arg_default(oid,int4)", _argument_default)
 _register("pg_get_function_result(oid)", _result)
 _register("pg_get_function_sqlbody(oid)", _standard_body)
-_register("pg_function_is_visible(oid)", _is_visible)

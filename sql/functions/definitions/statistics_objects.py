@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.ast.deparse_names import quote_identifier
+from sql.functions.definitions.as_listed import describes
 from sql.functions.definitions.relations import key_text
 from sql.functions.definitions.stored_text import shown
 from sql.functions.implementation import implements
@@ -42,7 +43,7 @@ def key_texts(
     return [text[1:-1] if text.startswith("((") and text.endswith("))") else text for text in texts]
 
 
-@implements("pg_get_statisticsobjdef(oid)", context=True)
+@describes("pg_get_statisticsobjdef(oid)")
 def _definition(context: ExecutionContext, oid: int) -> str | None:
     found = _find(context, oid)
     if found is None:
@@ -61,13 +62,13 @@ def _definition(context: ExecutionContext, oid: int) -> str | None:
     )
 
 
-@implements("pg_get_statisticsobjdef_columns(oid)", context=True)
+@describes("pg_get_statisticsobjdef_columns(oid)")
 def _columns(context: ExecutionContext, oid: int) -> str | None:
     found = _find(context, oid)
     return None if found is None else shown(context, ", ".join(key_texts(context.catalog, *found)))
 
 
-@implements("pg_get_statisticsobjdef_expressions(oid)", context=True)
+@describes("pg_get_statisticsobjdef_expressions(oid)")
 def _expressions(context: ExecutionContext, oid: int) -> ArrayValue | None:
     found = _find(context, oid)
     texts = [] if found is None else key_texts(context.catalog, *found, only_expressions=True)

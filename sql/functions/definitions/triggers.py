@@ -12,6 +12,7 @@ from sql.ast.triggers import RuleNotify
 from sql.catalog.descriptor import Table, View, is_materialized
 from sql.catalog.listed.key_triggers import find_trigger
 from sql.catalog.listed.system_oids import VIEW_RULE_OID_MIN
+from sql.functions.definitions.as_listed import describes
 from sql.functions.definitions.relations import view_definition
 from sql.functions.definitions.stored_text import (
     shown,
@@ -19,7 +20,6 @@ from sql.functions.definitions.stored_text import (
     tree_text,
     with_relation_names,
 )
-from sql.functions.implementation import implements
 from sql.functions.naming.listed import routine_by_oid
 from sql.functions.naming.object_names import overload_name, qualified
 from sql.functions.naming.reg import RegResolver
@@ -40,7 +40,7 @@ def _relation_name(catalog: Catalog, relation: Table | View, *, pretty: bool) ->
     return qualified(catalog, relation.schema_id, relation.name)
 
 
-@implements("pg_get_triggerdef(oid)", "pg_get_triggerdef(oid,bool)", context=True)
+@describes("pg_get_triggerdef(oid)", "pg_get_triggerdef(oid,bool)")
 def _trigger_definition(context: ExecutionContext, oid: int, pretty: bool = False) -> str | None:  # noqa: FBT001, FBT002
     catalog = context.catalog
     found = find_trigger(catalog.snapshot, oid)
@@ -88,7 +88,7 @@ def trigger_action(catalog: Catalog, trigger: Trigger) -> str:
     return f"EXECUTE FUNCTION {overload_name(catalog, function)}({arguments})"
 
 
-@implements("pg_get_ruledef(oid)", "pg_get_ruledef(oid,bool)", context=True)
+@describes("pg_get_ruledef(oid)", "pg_get_ruledef(oid,bool)")
 def rule_definition(context: ExecutionContext, oid: int, pretty: bool = False) -> str | None:  # noqa: FBT001, FBT002
     """Return a rule, also the one that is a view's query."""
     catalog = context.catalog

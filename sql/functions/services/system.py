@@ -37,8 +37,9 @@ from sql.errors import (
     UndefinedTable,
 )
 from sql.functions.context import ExecutionContext
+from sql.functions.definitions.as_listed import listed_context
 from sql.functions.implementation import implements, register
-from sql.functions.naming.object_names import type_text
+from sql.functions.naming.object_names import type_place, type_text
 from sql.functions.naming.reg import RegResolver, split_name
 from sql.functions.numbers.casts import numeric_to_int
 from sql.functions.services.input_checks import is_input_fault
@@ -178,7 +179,11 @@ def _typeof(_value: Datum, *, types: Types) -> int:
 
 @implements("format_type(oid,int4)", context=True)
 def _format_type(context: ExecutionContext, oid: int | None, typmod: int | None) -> str | None:
-    return None if oid is None else type_text(context.catalog, oid, typmod)
+    if oid is None:
+        return None
+    listed = listed_context(context).catalog
+    is_listed = listed is not context.catalog and type_place(listed, oid) is not None
+    return type_text(listed if is_listed else context.catalog, oid, typmod)
 
 
 @implements("pg_column_size(any)", context=True, types=True)
@@ -205,6 +210,7 @@ def _collation_for(_value: Datum, *, types: Types) -> str | None:
 @implements("pg_get_userbyid(oid)", context=True)
 def _user_by_id(context: ExecutionContext, oid: int) -> str:
     role = context.catalog.snapshot.role_by_id(oid)
+    role = role or listed_context(context).catalog.snapshot.role_by_id(oid)
     return f"unknown (OID={oid})" if role is None else role.name
 
 

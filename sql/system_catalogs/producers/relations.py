@@ -168,16 +168,18 @@ def _persistence(relation: Table | Sequence) -> str:
 def _table_options(view: CatalogView, table: Table) -> tuple[tuple[str, str], ...]:
     """Show a fixed distribution only where a restore would otherwise shard the table.
 
-    Elsewhere it is left out, so that PostgreSQL can load the dump.
+    Elsewhere it is left out, so that PostgreSQL can load the dump. The options of a TOAST table are
+    left out as in PostgreSQL for a table that has none.
     """
+    options = tuple(each for each in table.options if not each[0].startswith("toast."))
     is_fixed = table.has_fixed_distribution and not table.foreign
     if (
         is_fixed
         and has_tenant_rule(view.snapshot, view.database_id)
         and DISTRIBUTE_BY not in dict(table.options)
     ):
-        return *table.options, (DISTRIBUTION, distribution_of(table))
-    return table.options
+        return *options, (DISTRIBUTION, distribution_of(table))
+    return options
 
 
 def _reloptions(options: tuple[tuple[str, str], ...]) -> ArrayValue | None:

@@ -38,6 +38,9 @@ class FakeSession:
         settings = {"timezone": "America/New_York", "default_text_search_config": "english"}
         return settings.get(name.lower())
 
+    def listed_catalog(self) -> None:
+        return None
+
 
 def make_context(zone: str = "America/New_York") -> ExecutionContext:
     return ExecutionContext(

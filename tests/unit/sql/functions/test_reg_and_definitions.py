@@ -1,5 +1,7 @@
 """Names of the reg types and the pg_get_...def functions over a small catalog."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from sql.ast.query import BinaryOp, ColumnRef, IntegerLiteral, OperatorName, QualifiedName
@@ -131,6 +133,10 @@ class SmallCatalog:
 
 class SmallContext:
     catalog = SmallCatalog()
+    session = SimpleNamespace(listed_catalog=lambda: None)
+
+    def __init__(self):
+        self.cache = {}
 
 
 def call(key: str, *arguments):
