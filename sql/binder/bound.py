@@ -1044,5 +1044,7 @@ class BoundStatement:
     written (``sql.planner.compiler.refusals``)."""
     runs_routines: bool = False
     """Whether the plan may still call a user's routine, which could run any statement."""
+    returns_xmin_number: bool = False
+    """Whether a column is an ``xmin`` as a number, which no table may be filled with."""
     unexpanded: LogicalPlan | None = None
     """The plan before its virtual columns were expanded, to check the privileges on them."""

@@ -29,6 +29,7 @@ class StatementNeeds:
         "privileges",
         "readers",
         "relations",
+        "returns_xmin_number",
         "routines",
         "view_columns",
         "view_owner",
@@ -59,6 +60,7 @@ class StatementNeeds:
         """Whether the statement calls a volatile function."""
         self.has_system_values = False
         """Whether it has values for ``sql.binder.system_values`` to follow."""
+        self.returns_xmin_number = False
 
     def require(self, relation_id: int, letters: str) -> None:
         """Note that the statement needs a privilege: the user's, or inside a view its owner's."""

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from sql.binder.bound import OutputColumn
 from sql.types.base import NO_TYPMOD, SqlType
+from sql.types.catalog import TID
 
 if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
@@ -32,11 +33,13 @@ class TableRow(NamedTuple):
 class PlanColumns:
     """Hands out column ids, and keeps facts about columns by those ids."""
 
-    __slots__ = ("next_id", "origins", "record_shapes", "virtual_rows")
+    __slots__ = ("has_tids", "next_id", "origins", "record_shapes", "virtual_rows")
 
     def __init__(self) -> None:
         self.next_id = 0
         """The highest id that is in use. WITH queries take their ids from this counter too."""
+        self.has_tids = False
+        """Whether a column has the type ``tid``, and so may hold ctids that were stored."""
         self.origins: dict[int, tuple[int, int]] = {}
         """The (table OID, column number) that a column comes from, as a client is told it."""
         self.record_shapes: dict[int, RecordShape] = {}
@@ -54,6 +57,8 @@ class PlanColumns:
     ) -> OutputColumn:
         """Make an output column with a fresh id."""
         self.next_id += 1
+        if sql_type.base is TID:
+            self.has_tids = True
         if table_oid:
             self.origins[self.next_id] = (table_oid, column_number)
         return OutputColumn(self.next_id, name, sql_type, typmod, table_oid, column_number)

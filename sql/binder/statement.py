@@ -202,7 +202,7 @@ def finish_statement(
         plan = inliner.rewrite(plan)
         runs_routines = inliner.leaves_calls
         target_routines = tuple(filter(state.needs.routines.get, state.needs.routines))
-    if state.needs.has_system_values:
+    if state.needs.has_system_values or state.plan_columns.has_tids:
         plan = with_checked_values(state, plan)
     return BoundStatement(
         kind,
@@ -221,6 +221,7 @@ def finish_statement(
         routines=tuple(state.needs.routines),
         target_routines=target_routines,
         runs_routines=runs_routines,
+        returns_xmin_number=state.needs.returns_xmin_number,
         unexpanded=plan if state.plan_columns.virtual_rows else None,
     )
 

@@ -67,6 +67,8 @@ class ExpressionWriter:
             return None
         with self._site.binding():
             plan = bind_query(self.state, query, None, resolve=False).plan
+        if self.state.needs.has_system_values:
+            return None  # Only a whole statement is checked for their uses.
         if self._host.rules is not STANDARD:
             plan = follow_rules(b.BoundStatement("select", plan, (), ()), self._host.rules).plan
         if isinstance(plan, b.ProjectPlan) and isinstance(plan.input, b.OneRow):

@@ -108,6 +108,12 @@ def test_a_view_with_a_refused_use_loads_and_serves_its_other_columns(node: Node
         "(SELECT greatest(xmin::text::bigint, 5)) > 7",
         "xmax <> 0",
         "cmin = '0'",
+        "ctid <= '(0,5)'",
+        "ctid > '(0,1)'",
+        "ctid BETWEEN '(3,2)' AND '(4,0)'",
+        "ctid = '(0,1)'",
+        "ctid IN ('(0,1)', '(0,2)')",
+        "ctid NOT IN (SELECT '(0,1)'::tid)",
     ],
 )
 def test_a_use_that_would_be_wrong_is_refused(node: NodeProcess, condition: str) -> None:
@@ -200,6 +206,84 @@ def test_the_last_rows_by_ctid_are_right_or_refused(node: NodeProcess) -> None:
         check_refused(connection, last.format("id, ctid"))
 
 
+def with_chosen_keys(node: NodeProcess) -> psycopg.Connection:
+    """Two duplicates, whose keys are in the opposite order of their writes."""
+    connection = node.connect()
+    connection.execute("CREATE TEMP TABLE mail (address text PRIMARY KEY, k int)")
+    for address in "za":
+        connection.execute("INSERT INTO mail VALUES (%s, 1)", (address,))
+    connection.execute("CREATE TEMP TABLE staged AS SELECT ctid AS place, k FROM mail")
+    return connection
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "SELECT address, ctid FROM mail ORDER BY ctid LIMIT 1",
+        "SELECT ctid, k FROM mail ORDER BY k, ctid",
+        "SELECT ctid, row_number() OVER (ORDER BY ctid) FROM mail",
+        "SELECT array_agg(ctid ORDER BY ctid) FROM mail",
+        "SELECT min(ctid) FROM mail",
+        "SELECT max(ctid) FROM mail WHERE address = 'z'",
+        "DELETE FROM mail WHERE ctid NOT IN (SELECT min(place) FROM staged GROUP BY k)",
+        "SELECT DISTINCT ON (k) place FROM staged ORDER BY k, place",
+        "SELECT rank() OVER (PARTITION BY k ORDER BY place) FROM staged",
+        "SELECT array_agg(k ORDER BY place) FROM staged",
+        "SELECT 1 FROM staged a, staged b WHERE a.place < b.place",
+        "SELECT 1 FROM staged a, staged b WHERE (a.k, a.place) < (b.k, b.place)",
+        "SELECT greatest(a.place, b.place) FROM staged a, staged b",
+        """DO $$DECLARE r record; kept tid := '(0,0)'; BEGIN FOR r IN SELECT ctid FROM mail LOOP
+            IF r.ctid > kept THEN kept := r.ctid; END IF; END LOOP; END$$""",
+    ],
+)
+def test_ctids_that_leave_their_statement_do_not_pass_for_the_order_of_writes(node, statement):
+    with with_chosen_keys(node) as connection:
+        check_refused(connection, statement)
+
+
+def test_ctids_of_chosen_keys_still_serve_claims_pages_and_purges(node):
+    with with_chosen_keys(node) as connection:
+        claim = "SELECT address, ctid FROM mail ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED"
+        assert one(connection, claim)[0] == "z"
+        last = "SELECT address, ctid FROM mail WHERE ctid = (SELECT max(ctid) FROM mail)"
+        assert one(connection, last)[0] == "a"
+        page = (
+            "SELECT ctid::text, address FROM mail WHERE ctid > %s::tid ORDER BY mail.ctid LIMIT 1"
+        )
+        bound, first = one(connection, page, "(0,0)")
+        assert {first, one(connection, page, bound)[1]} == {"a", "z"}
+        assert (
+            connection.execute("DELETE FROM mail WHERE ctid IN (SELECT place FROM staged)").rowcount
+            == 2
+        )
+
+
+def test_stored_ctids_of_a_table_without_a_key_have_the_order_of_its_inserts(node):
+    with node.connect() as connection:
+        connection.execute("CREATE TEMP TABLE note AS VALUES ('z'), ('a'), ('m')")
+        connection.execute("CREATE TEMP TABLE staged AS SELECT ctid AS place FROM note")
+        first = "SELECT column1 FROM note WHERE ctid = (SELECT min(place) FROM staged)"
+        assert one(connection, first) == ("z",)
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "CREATE TEMP TABLE copied AS SELECT xmin::text::bigint AS x FROM counter",
+        "CREATE MATERIALIZED VIEW copied AS SELECT xmin::text::bigint AS x FROM counter",
+        "INSERT INTO stage (x) SELECT xmin::text::bigint FROM counter",
+        "UPDATE stage SET x = (SELECT xmin::text::bigint FROM counter)",
+        "UPDATE counter SET n = 1 RETURNING xmax = 0",
+    ],
+)
+def test_no_write_keeps_a_number_that_is_not_postgresqls(node, statement):
+    make_counter(node)
+    with node.connect() as connection:
+        connection.execute("CREATE TEMP TABLE stage AS SELECT xmin AS seen, 0::int8 x FROM counter")
+        check_refused(connection, statement)
+        assert one(connection, "SELECT id FROM counter, stage WHERE counter.xmin = seen") == (1,)
+
+
 def test_duplicates_of_one_commit_have_no_order_unless_their_key_has(node: NodeProcess) -> None:
     purge = "DELETE FROM {0} a USING {0} b WHERE a.v = b.v AND a.ctid < b.ctid RETURNING a.n"
     with node.connect() as connection:
@@ -218,7 +302,7 @@ def test_a_view_does_not_give_a_hidden_key_away(node: NodeProcess) -> None:
             CREATE VIEW listed AS SELECT ctid AS place, name FROM person;
             GRANT SELECT ON listed TO viewer; SET ROLE viewer""")
         assert one(connection, "SELECT name FROM listed") == (None,)
-        guess = "SELECT count(*) FROM (SELECT place FROM listed INTERSECT SELECT '(0,1)') s"
+        guess = "SELECT count(*) FROM (SELECT place FROM listed INTERSECT SELECT '(0,0)') s"
         for text in ("SELECT place FROM listed", guess):
             with pytest.raises(psycopg.errors.InsufficientPrivilege), connection.transaction():
                 connection.execute(text)
@@ -397,7 +481,7 @@ def test_ranges_of_pages_give_each_row_once_through_other_queries(node: NodeProc
             read = f"SELECT n FROM {source} WHERE c >= %s::tid AND %s::tid > c ORDER BY n"
             pages = [connection.execute(read, (f"({p},0)", f"({p + 1},0)")) for p in range(3)]
             assert [row for page in pages for row in page] == [(n,) for n in range(1, 10)], source
-        mixed = "(TABLE passing UNION ALL SELECT '(2,1)', 0) s"
+        mixed = "(TABLE passing UNION ALL SELECT '(2,0)', 0) s"
         assert one(connection, f"SELECT array_agg(n) FROM {mixed} WHERE c > '(1,0)'") == ([0],)
         later = "SELECT count(*) FROM ranged r, passing p WHERE p.c < r.ctid"
         assert one(connection, later) == (36,)

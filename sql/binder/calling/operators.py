@@ -33,7 +33,7 @@ from sql.errors import (
 from sql.functions.foresight import is_pure
 from sql.functions.long_calls import falls_back
 from sql.functions.registry import Function, Operator
-from sql.types.catalog import RECORD, UNKNOWN
+from sql.types.catalog import RECORD, TID, UNKNOWN
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -247,6 +247,8 @@ def call_operator(
     )
     if function.volatility == "volatile":
         state.needs.volatile = True
+    if operator.right is TID:
+        state.needs.has_system_values = True
     function = of_version(state, function, args)
     state.collated |= result is RECORD and function.call is not None and not function.columns
     folded = _fold(function, args, result)

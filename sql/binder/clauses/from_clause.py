@@ -67,7 +67,7 @@ from sql.errors import (
 )
 from sql.functions.naming.reg import is_index_name
 from sql.rewording import cannot_open, is_an_index
-from sql.types.catalog import ANY, BOOL, INT8, OID, UNKNOWN, type_by_oid
+from sql.types.catalog import ANY, BOOL, INT8, OID, TID, UNKNOWN, type_by_oid
 
 if TYPE_CHECKING:
     from collections.abc import Sequence as SequenceOf
@@ -257,6 +257,8 @@ def scan_table(
             state.collated = True
             if column.layouts and not column.dropped:
                 check_stored_rows(state.catalog, table, column)
+        elif column.type.base is TID:
+            state.plan_columns.has_tids = True
         if not column.hidden and not column.dropped and not 0 < width <= column.position:
             names.append(column.name)
             expressions.append(ColumnVar(next_id, column.type, column.typmod, column.name, shown))

@@ -134,9 +134,10 @@ def _of_written(state: BindState, level: Scope, item: Item, name: str, span: Spa
     elif level.clause == "returning":
         if name == "xmin":
             return CallExpr(calls.WRITTEN_XMIN, (Const(table.id, OID),), XID, span=span)
-        if name == "xmax" and not item.may_conflict:
-            return Const(0, XID, span=span)
-        function = calls.UPSERTED_XMAX if name == "xmax" else function
+        if name == "xmax" and item.is_inserted:  # An UPDATE would show the locks of its row.
+            if not item.may_conflict:
+                return Const(0, XID, span=span)
+            function = calls.UPSERTED_XMAX
     if len(columns) == len(table.columns):
         return _call(function, table, columns, item.alias, name, span)
     if name != "ctid" or not calls.lends_ctids(table):

@@ -53,6 +53,9 @@ _PACKING: Final = frozenset(
 """Those whose results contain the values."""
 _NUMBERS: Final = frozenset((INT4, INT8, NUMERIC, FLOAT8, OID, XID8))
 _ORDERS: Final = frozenset(("<", "<=", ">", ">="))
+_ORDERING_TIDS: Final = frozenset(
+    ("bttidcmp", "tidge", "tidgt", "tidlarger", "tidle", "tidlt", "tidsmaller")
+)
 
 
 def _element(sql_type: SqlType) -> SqlType:
@@ -86,6 +89,8 @@ def _call(flow: ValueFlow, original: b.CallExpr) -> b.BoundExpr:
         return column
     call: b.CallExpr = flow.below(original)
     function, operator, mark = call.function, call.operator, flow.any_mark(call.args)
+    if mark is None and function.oid < FIRST_USER_ID and function.name in _ORDERING_TIDS:
+        return replace(call, args=_self_ordered(flow, call.args))
     if mark is not None and operator is not None and operator.is_builtin:
         if operator.name in ("=", "<>"):
             if id(original) in flow.hashed:
@@ -222,7 +227,19 @@ def _row_comparison(flow: ValueFlow, node: b.RowCompareExpr) -> Any:
             return flow.refusing_all(node, "comparing rows that contain")
         for mark, _ in marked:
             ordering.note_bound(flow, mark)
-    return node
+    if flow.any_mark((*node.left, *node.right)) is not None:
+        return node
+    left, right = (_self_ordered(flow, each) for each in (node.left, node.right))
+    return replace(node, left=left, right=right)
+
+
+def _self_ordered(flow: ValueFlow, values: Sequence[b.BoundExpr]) -> tuple[b.BoundExpr, ...]:
+    return tuple(ordering.self_ordered(flow, each) for each in values)
+
+
+def _extreme_of(flow: ValueFlow, node: b.MinMaxExpr) -> Any:
+    node = flow.refusing_all(flow.below(node), "this use of")
+    return replace(node, args=_self_ordered(flow, node.args))
 
 
 def _subquery(flow: ValueFlow, node: b.SubqueryExpr) -> Any:
@@ -332,6 +349,7 @@ RULES: Final[dict[type, Callable[[ValueFlow, Any], Any]]] = {
     b.CollateExpr: _passing("operand"),
     b.DistinctExpr: _distinct,
     b.FieldExpr: _field,
+    b.MinMaxExpr: _extreme_of,
     b.NullIfExpr: _null_if,
     b.NullTestExpr: _null_test,
     b.RowCompareExpr: _row_comparison,

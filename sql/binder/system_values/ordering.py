@@ -4,6 +4,9 @@ PostgreSQL's ctids grow as rows are written, and statements choose among duplica
 step gets the *order of writes* (``sql.functions.columns.write_order``). Other statements page
 through a table: they sort all of it, and hand out ctids that come back as bounds. These get the
 *order of values*, which is that of the keys.
+
+Where the client chooses the keys, the two orders have nothing in common. A statement that hands out
+such ctids in some order then has to show that it pages, by a bound or by ``ntile``.
 """
 
 from __future__ import annotations
@@ -27,11 +30,12 @@ if TYPE_CHECKING:
     from sql.binder.system_values.flow import ValueFlow
     from sql.binder.system_values.marks import Mark
     from sql.catalog.descriptor import Table
+    from sql.functions.registry import Function
 
 _FLIPPED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _ABOVE_SORT: Final = (b.LimitPlan, b.LockPlan, b.DistinctPlan)
 _ORDERING: Final = "ordering rows by"
-_LATEST: Final = "a descending sort by the returned"
+_LATEST: Final = "returning the greatest values of"
 
 
 class Tie(NamedTuple):
@@ -39,11 +43,24 @@ class Tie(NamedTuple):
 
     keys: tuple[b.BoundExpr, ...]
     ctid: b.BoundExpr
+    check: Function = write_order.UNTIED
 
 
 def is_ctid(mark: Mark | None, value: b.BoundExpr) -> bool:
     """Tell whether a value is a ``ctid`` itself, and not a cast of one or an array."""
     return mark is not None and mark.kind == "ctid" and not mark.is_packed and value.type is TID
+
+
+def is_passed_on(flow: ValueFlow, value: b.BoundExpr) -> bool:
+    """Tell whether a value is a tid from a column, a parameter or a routine, and maybe a ctid."""
+    return value.type.base is TID and flow.mark(value) is None
+
+
+def self_ordered(flow: ValueFlow, value: b.BoundExpr) -> b.BoundExpr:
+    """Return a value that is about to be ordered. A ctid that was passed on fails."""
+    if not is_passed_on(flow, value):
+        return value
+    return b.CallExpr(write_order.SELF_ORDERED, (value,), value.type, span=value.span)
 
 
 def _is_key_in_order(table: Table) -> bool:
@@ -134,18 +151,29 @@ def extreme(
     """Return the aggregate and the arguments for ``min`` or ``max``; None if those stay."""
     mark = flow.mark(ctid)
     assert mark is not None
-    if is_by_value(flow, mark, whole):
-        return None
     is_shown = maker in flow.known.shown_makers
+    if not _is_ambiguous(flow, mark):
+        if is_by_value(flow, mark, whole):
+            return None
+    elif is_shown and whole is not None and name == "max":  # A later row may get a lower ctid.
+        ctid = flow.refusing(ctid, _LATEST)
     ordered = _has_ordered_keys(flow, mark)
     aggregate = write_order.extreme(name, has_ordered_keys=ordered, is_shown=is_shown)
     return aggregate, (ctid, _rank(flow, ctid, mark))
 
 
-def _seeks_latest(flow: ValueFlow, mark: Mark) -> bool:
-    """Tell whether a descending sort by value would be taken for the order of the last writes."""
+def _is_ambiguous(flow: ValueFlow, mark: Mark) -> bool:
+    """Tell whether the order of values could be taken for that of the writes, and be unlike it."""
     is_paged = any(source.root_id in flow.known.bounded_roots for source in mark.sources)
-    return bool(mark.sources) and not is_paged and not _has_ordered_keys(flow, mark)
+    is_decided = not flow.by_value.isdisjoint(mark.sources)
+    return not (is_paged or is_decided or _has_ordered_keys(flow, mark))
+
+
+def note_tiles(flow: ValueFlow, keys: Sequence[b.SortItem]) -> None:
+    """Note that ``ntile`` divides a table by these keys. The ends of its parts will be bounds."""
+    if keys and (mark := flow.mark(keys[0].expression)) is not None:
+        shown = {source.root_id for source in flow.known.shown & mark.sources}
+        flow.found.bounded_roots |= shown
 
 
 def sort_keys(
@@ -159,11 +187,15 @@ def sort_keys(
     done: list[b.SortItem] = []
     for key in keys:
         value, mark = key.expression, flow.mark(key.expression)
+        is_ambiguous = mark is not None and _is_ambiguous(flow, mark)
         if mark is None:
-            done.append(key)
+            done.append(replace(key, expression=self_ordered(flow, value)))
         elif mark.kind == "ctid" and is_by_value(flow, mark, whole):
-            if key.descending and not done and _seeks_latest(flow, mark):
+            if is_ambiguous and key.descending and not done:
                 key = replace(key, expression=flow.refusing(value, _LATEST))  # noqa: PLW2901
+            elif is_ambiguous:
+                shared = *groups, *(each.expression for each in done)
+                ties.append(Tie(shared, value, write_order.UNAMBIGUOUS))
             done.append(key)
         elif not is_ctid(mark, value):
             done.append(replace(key, expression=flow.refusing(value, _ORDERING)))
@@ -177,21 +209,23 @@ def sort_keys(
 
 def _flagged(
     flow: ValueFlow, rows: b.LogicalPlan, ties: Sequence[Tie]
-) -> tuple[b.LogicalPlan, list[b.OutputColumn]]:
-    """Add a column for each kind of tie, which tells whether a row has one."""
-    flags = [flow.state.plan_columns.new("is_tied", BOOL) for _ in ties]
-    for tie, flag in zip(ties, flags, strict=True):
+) -> tuple[b.LogicalPlan, list[b.BoundExpr]]:
+    """Add a column for each kind of tie, and return the checks that fail for a row with one."""
+    checks: list[b.BoundExpr] = []
+    for tie in ties:
+        flag = flow.state.plan_columns.new("is_tied", BOOL)
         call = b.WindowCall(write_order.HAS_SEVERAL, (tie.ctid,), BOOL)
         rows = b.WindowPlan(rows, tie.keys, (), None, None, None, ((flag, call),))
-    return rows, flags
+        checks.append(b.CallExpr(tie.check, (var_of(flag),), BOOL))
+    return rows, checks
 
 
 def _checked(
-    rows: b.LogicalPlan, flags: Sequence[b.OutputColumn], columns: tuple[b.OutputColumn, ...]
+    rows: b.LogicalPlan, checks: Sequence[b.BoundExpr], columns: tuple[b.OutputColumn, ...]
 ) -> b.LogicalPlan:
-    """Fail for a row that has one of these flags, and keep only ``columns``."""
-    for flag in flags:
-        rows = b.FilterPlan(rows, b.CallExpr(write_order.UNTIED, (var_of(flag),), BOOL))
+    """Apply those checks, and keep only ``columns``."""
+    for check in checks:
+        rows = b.FilterPlan(rows, check)
     if len(rows.columns) == len(columns):
         return rows
     return b.ProjectPlan(rows, tuple(map(var_of, columns)), columns)
@@ -209,9 +243,9 @@ def sorted_rows(flow: ValueFlow, top: Any) -> b.LogicalPlan:
     while type(sort) in _ABOVE_SORT and type(sort) not in steps:
         steps[type(sort)] = sort
         sort = sort.input
-    flags: list[b.OutputColumn] = []
+    checks: list[b.BoundExpr] = []
     if type(sort) is b.SortPlan:
-        rows, flags = _sort(flow, sort, steps)
+        rows, checks = _sort(flow, sort, steps)
     else:
         rows = flow.visit(sort)
     for step in reversed(steps.values()):
@@ -222,15 +256,15 @@ def sorted_rows(flow: ValueFlow, top: Any) -> b.LogicalPlan:
                 for each in (step.limit, step.offset)
             )
             rows = replace(rows, limit=limit, offset=offset)
-    return _checked(rows, flags, top.columns)
+    return _checked(rows, checks, top.columns)
 
 
 def _sort(
     flow: ValueFlow, sort: b.SortPlan, steps: dict[type, Any]
-) -> tuple[b.LogicalPlan, list[b.OutputColumn]]:
+) -> tuple[b.LogicalPlan, list[b.BoundExpr]]:
     rows = flow.visit(sort.input)
     keys = [replace(key, expression=flow.visit(key.expression)) for key in sort.keys]
-    marked = [key for key in keys if flow.mark(key.expression) is not None]
+    marked = [k for k in keys if flow.mark(k.expression) or is_passed_on(flow, k.expression)]
     if not marked:
         return b.SortPlan(rows, tuple(keys)), []
     distinct = steps.get(b.DistinctPlan)
@@ -242,11 +276,13 @@ def _sort(
         flow.by_value |= mark.sources  # The index then has the order.
     ties: list[Tie] = []
     groups = [key.expression for key in keys[:count]]
-    keys[count:] = sort_keys(flow, keys[count:], groups, None if grouped else sort.input, ties)
+    is_claim = is_batch or b.LockPlan in steps
+    is_by_writes = bool(grouped) or (is_claim and mark is not None and _is_ambiguous(flow, mark))
+    keys[count:] = sort_keys(flow, keys[count:], groups, None if is_by_writes else sort.input, ties)
     if distinct is None and type(rows) is b.ProjectPlan and not ties:
         rows = _by_keys(flow, rows, keys)
-    rows, flags = _flagged(flow, rows, () if is_batch or b.LockPlan in steps else ties)
-    return b.SortPlan(rows, tuple(keys)), flags
+    rows, checks = _flagged(flow, rows, () if is_claim else ties)
+    return b.SortPlan(rows, tuple(keys)), checks
 
 
 def _is_batch(

@@ -36,7 +36,7 @@ _REASONS: Final = {
     "xmin": _XMIN,
     "xmax": (
         "Rows do not record the transactions that lock or delete them.",
-        "Read xmax only in RETURNING. To find locked rows, use FOR UPDATE SKIP LOCKED.",
+        "Only an INSERT or a DELETE can return xmax. To find locked rows, use SKIP LOCKED.",
     ),
     "cmin": _COMMAND,
     "cmax": _COMMAND,
@@ -60,6 +60,28 @@ def refused(
         message = f'{use} system column "{column}" is not supported'
         raise FeatureNotSupported(message, detail=detail, hint=hint)
 
+    return _checking(value, check)
+
+
+def stored_number_error() -> FeatureNotSupported:
+    """Return the error for storing an ``xmin`` as a number."""
+    return FeatureNotSupported(
+        'storing system column "xmin" as a number is not supported',
+        detail=_XMIN[0],
+        hint=f"Store it as type xid. {_XMIN[1]}",
+    )
+
+
+def refused_for_storing(value: BoundExpr) -> CallExpr:
+    """Return a value that raises that error."""
+
+    def check(_context: ExecutionContext, _datum: Datum) -> Datum:
+        raise stored_number_error()
+
+    return _checking(value, check)
+
+
+def _checking(value: BoundExpr, check: Callable[[ExecutionContext, Datum], Datum]) -> CallExpr:
     function = Function(
         0, "refused", (ANY,), value.type, check, volatility="stable", needs_context=True
     )

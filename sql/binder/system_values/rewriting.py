@@ -1,7 +1,8 @@
 """The allow-list for plans, and the passes that rewrite a statement by it.
 
 A value may be a column, a key for grouping or DISTINCT, or an argument of the aggregates that
-``expressions`` lists. It may be returned or stored, unless it is the age of an ``xmin``.
+``expressions`` lists. It may be returned or stored, unless it is the age of an ``xmin``. An
+``xmin`` is not stored as a number, because nothing would keep a later statement from ordering it.
 """
 
 from __future__ import annotations
@@ -15,6 +16,7 @@ from sql.binder.system_values import expressions, ordering
 from sql.binder.system_values.flow import PlanFacts, ValueFlow
 from sql.binder.system_values.key_lookups import by_keys
 from sql.binder.system_values.marks import Findings, merged
+from sql.binder.system_values.refusals import refused_for_storing
 from sql.binder.system_values.sources import given_rows
 from sql.binder.tree import transform_children, transform_plan
 from sql.catalog.base import FIRST_USER_ID
@@ -38,6 +40,10 @@ def with_checked_values(state: BindState, plan: b.LogicalPlan) -> b.LogicalPlan:
         for column in done.columns:
             flow.hand_out(flow.found.columns.get(column.id))
         if flow.found == known:
+            marks = ((known.columns.get(each.id), each.type) for each in done.columns)
+            state.needs.returns_xmin_number = any(
+                mark and expressions.is_number(mark, sql_type) for mark, sql_type in marks
+            )
             return _with_key_lookups(flow, done)
         known = flow.found
     raise RecursionError
@@ -135,6 +141,8 @@ def _aggregated(
         written = ordering.extreme(flow, function.name, args[0], whole, id(call))
         function, args = written or (function, args)
         return function, args, mark._replace(makers=mark.makers | {id(call)})
+    if mark is None and is_extreme:
+        return function, (ordering.self_ordered(flow, args[0]),), None
     if function.oid >= FIRST_USER_ID:
         return (
             function,
@@ -182,7 +190,10 @@ def _window(flow: ValueFlow, node: b.WindowPlan) -> Any:
     groups = tuple(map(flow.visit, node.partition_by))
     whole = None if groups else node.input
     ties: list[ordering.Tie] = []
-    order = ordering.sort_keys(flow, _visited_keys(flow, node.order_by), groups, whole, ties)
+    keys = _visited_keys(flow, node.order_by)
+    if not groups and all(call.function.name == "ntile" for _, call in node.calls):
+        ordering.note_tiles(flow, keys)
+    order = ordering.sort_keys(flow, keys, groups, whole, ties)
     calls = []
     for column, call in node.calls:
         function, args, mark = _aggregated(flow, call, call.function, whole)
@@ -197,10 +208,20 @@ def _window(flow: ValueFlow, node: b.WindowPlan) -> Any:
     return b.WindowPlan(rows, groups, order, node.frame, start, end, tuple(calls))
 
 
+def _stored(flow: ValueFlow, value: b.BoundExpr | None) -> b.BoundExpr | None:
+    mark = flow.mark(value)
+    flow.hand_out(mark)
+    if value is None or mark is None or not expressions.is_number(mark, value.type):
+        return value
+    return refused_for_storing(value)
+
+
 def _write(flow: ValueFlow, node: Any) -> Any:
     node = flow.below(node)
-    assigned = (value for _, value in getattr(node, "assignments", ()))
-    flow.hand_out(flow.any_mark((*getattr(node, "values", ()), *assigned)))
+    if values := getattr(node, "values", ()):
+        node = replace(node, values=tuple(_stored(flow, each) for each in values))
+    if assigned := getattr(node, "assignments", ()):
+        node = replace(node, assignments=tuple((at, _stored(flow, each)) for at, each in assigned))
     if type(node) is not b.ConflictPlan:
         _note(flow, node.columns, node.returning)
     return node

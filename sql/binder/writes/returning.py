@@ -121,7 +121,8 @@ def _name_versions(
     def add(alias: RowAlias) -> Item:
         named[alias.version] = alias
         item = version_item(state, destination, versions, alias)
-        item.may_conflict = scope.items[0].may_conflict
+        row = scope.items[0]
+        item.is_inserted, item.may_conflict = row.is_inserted, row.may_conflict
         scope.items.append(item)
         return item
 

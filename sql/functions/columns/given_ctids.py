@@ -17,7 +17,7 @@ from sql.errors import (
     ObjectNotInPrerequisiteState,
     SerializationFailure,
 )
-from sql.functions.columns.row_addresses import address_of, number_at, number_near
+from sql.functions.columns.row_addresses import address_of, number_at, number_near, refuse_slot
 from sql.functions.columns.system_columns import identity_at, map_key, row_facts, stable_function
 from sql.types.array import ArrayValue
 from sql.types.catalog import BOOL, TID
@@ -64,6 +64,7 @@ def _note(context: ExecutionContext, root_id: int, ctid: Tid, side: bytes, other
 
 
 def _check_given(context: ExecutionContext, root_id: int, tid: Tid) -> None:
+    refuse_slot(tid)
     members, has_copies = _members(context, root_id)
     if (number := number_at(tid)) is None or not has_copies:
         return

@@ -21,7 +21,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from sql.errors import NumericValueOutOfRange
+from sql.errors import FeatureNotSupported, NumericValueOutOfRange
 
 Tid = tuple[int, int]
 
@@ -33,6 +33,8 @@ _FIRST_BLOCK: Final = 1 << 30
 _END_BLOCK: Final = (1 << 31) - 1
 _OFFSETS: Final = (1 << 15) - 1
 _BEFORE_ROWS: Final = (0, 1)
+_SLOTS: Final = 291
+"""A page of PostgreSQL holds at most so many rows, at the offsets from 1 on."""
 _FIRST_PLACE: Final = 1 << 33
 """Most ctids of release 0.6.0 have places below this one, and so are not taken for other rows."""
 _SERIAL_BITS: Final = 32
@@ -69,6 +71,26 @@ def is_page(tid: Tid) -> bool:
 def side_of_rows(page: Tid) -> int:
     """Return 1 if all rows are after the address of a page, -1 if they are before it."""
     return 1 if page <= _BEFORE_ROWS else -1
+
+
+def refuse_slot(tid: Tid) -> None:
+    """Raise 0A000 for the address at which PostgreSQL could have a row."""
+    if 0 <= tid[0] < _FIRST_BLOCK and 1 <= tid[1] <= _SLOTS:
+        raise _no_slots(tid, "Select the row's ctid, or name the row by its key.")
+
+
+def refuse_split_page(bound: Tid, *, is_after: bool) -> None:
+    """Raise 0A000 if a range ends amid a page: before the offset of ``bound``, or after it."""
+    if 0 <= bound[0] < _FIRST_BLOCK and 1 < bound[1] + is_after <= _SLOTS:
+        raise _no_slots(bound, "Take whole pages, as in \"ctid >= '(0,0)' AND ctid < '(1,0)'\".")
+
+
+def _no_slots(tid: Tid, hint: str) -> FeatureNotSupported:
+    return FeatureNotSupported(
+        f'comparing system column "ctid" with ({tid[0]},{tid[1]}) is not supported',
+        detail="A ctid is computed from the row's key, and names no place in a page.",
+        hint=hint,
+    )
 
 
 def address_of(number: int, serial: int = 0) -> Tid:

@@ -37,6 +37,8 @@ UPDATE or a DELETE has, or the last one."""
 _AFTER_LOCKS: Final[tuple[Moment, ...]] = ("locked", "changed")
 _FIRST_ROW_ID: Final = 1 << 64
 """Row ids are numbered from here, so that they are not taken for a key that has replaced them."""
+_FIRST_ROW_CTID: Final = addresses.address_of(_FIRST_ROW_ID)
+_END_ROW_CTID: Final = addresses.address_of(_FIRST_ROW_ID + (1 << 63))
 _TABLE_STEP: Final = 0x85EBCA6B
 """Tables add different multiples to a serial, so equal keys of one commit get different ctids."""
 _BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
@@ -145,6 +147,11 @@ def root_id(snapshot: CatalogSnapshot, table: Table) -> int:
     return table.id
 
 
+def keeps_order(tid: Tid) -> bool:
+    """Tell whether a tid alone has its place among others: it is no ctid, or that of a row id."""
+    return addresses.is_page(tid) or _FIRST_ROW_CTID <= tid < _END_ROW_CTID
+
+
 def map_key(root: int, ctid: Tid) -> bytes:
     """Return the key of a hierarchy's ctid in a ``RowMap``."""
     return root.to_bytes(8, "big") + b"%x,%x." % ctid
@@ -250,7 +257,7 @@ def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid, by_key
     if addresses.is_page(ctid):  # A UNION may have put plain values among the ctids.
         return holds(ctid, bound)
     if addresses.is_page(bound):
-        return holds(addresses.side_of_rows(bound), 0)
+        return _leaves_rows(holds, bound)
     if not by_key:
         return holds(ctid, bound)
     # A row at the bound stays there when it is updated, so paging meets it once.
@@ -258,6 +265,7 @@ def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid, by_key
 
 
 def _leaves_rows(holds: Callable[[Any, Any], bool], bound: Tid) -> bool:
+    addresses.refuse_split_page(bound, is_after=holds in (operator.le, operator.gt))
     return not addresses.is_page(bound) or holds(addresses.side_of_rows(bound), 0)
 
 

@@ -12,7 +12,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from sql.errors import FeatureNotSupported
-from sql.functions.columns.system_columns import map_key, row_facts, stable_function
+from sql.functions.columns.system_columns import keeps_order, map_key, row_facts, stable_function
 from sql.functions.registry import AggregateFunction, Function
 from sql.types.catalog import BOOL, BYTEA, TID
 
@@ -64,12 +64,35 @@ def _untied(is_tied: bool) -> bool:  # noqa: FBT001
     return True
 
 
+def _unambiguous(has_several: bool) -> bool:  # noqa: FBT001
+    if has_several:
+        raise _unknown_order(
+            "The statement returns the ctids, which have the order of the table's key.",
+            "Leave the ctid out of the result or out of the order. To read a table in pages, begin"
+            " with \"WHERE ctid > '(0,0)'\".",
+        )
+    return True
+
+
+def _self_ordered(tid: Tid) -> Tid:
+    if not keeps_order(tid):
+        raise _unknown_order(
+            "A ctid that was stored or passed on does not tell when its row was written.",
+            "Order the ctids in the statement that reads them, or store the rows' keys.",
+        )
+    return tid
+
+
 REMEMBERED: Final = stable_function("ctid", TID, _remembered)
 """``f(root table id, ctid, rank)`` returns the ctid, and keeps its rank for ``RANK_OF``."""
 RANK_OF: Final = stable_function("write_rank", BYTEA, _rank_of)
 """``f(root table id, ctid)``."""
 UNTIED: Final = Function(0, "is_untied", (BOOL,), BOOL, _untied, volatility="stable")
 """``f(is_tied)`` is true, or raises 0A000."""
+UNAMBIGUOUS: Final = Function(0, "is_alone", (BOOL,), BOOL, _unambiguous, volatility="stable")
+"""The same for rows whose returned ctids could be taken for either order."""
+SELF_ORDERED: Final = Function(0, "ordered", (TID,), TID, _self_ordered, volatility="stable")
+"""``f(tid)`` returns a tid that no table has just given, or raises 0A000 if it has no order."""
 
 
 @cache

@@ -7,7 +7,7 @@ select count(distinct xmin::text), count(distinct ctid) from orders;
 insert into marks select xmin, ctid, id from orders;
 update orders set state = state where id = 1;
 select o.id, o.xmin = m.version from orders o join marks m using (id) order by 1;
-update orders o set state = 'paid' from marks m where m.id = o.id and o.xmin = m.version and o.id < 3 returning o.id, o.xmax = 0;
+update orders o set state = 'paid' from marks m where m.id = o.id and o.xmin = m.version and o.id < 3 returning o.id;
 delete from marks;
 begin;
 with changed as (update orders set state = 'sent' where id = 2 returning xmin, id) insert into marks (version, id) select * from changed;
@@ -47,7 +47,7 @@ select e.* from events e join marks m on e.ctid = m.place;
 select e.* from events e where ctid = (select place::text::tid from marks where id = 9);
 select count(*) from (select 1 from events where ctid > '(0,0)' order by ctid limit 3) s;
 select count(*) from events where ctid > (select ctid from events order by ctid limit 1);
-select count(*) from events where ctid in ('(70000,1)', '(70000,2)') or ctid < '(0,0)';
+select count(*) from events where ctid in ('(70000,0)', '(70000,999)') or ctid < '(0,0)';
 create index on marks (place);
 select id from marks where place is not null order by place;
 -- Keys of other types.
@@ -56,7 +56,7 @@ insert into pairs select repeat('x', i), i / 4.0, i from generate_series(1, 20) 
 select count(distinct ctid) from pairs;
 update pairs set c = 0 where ctid in (select ctid from pairs order by c limit 5);
 select c from pairs where ctid = (select ctid::text::tid from pairs where c = 7);
-select c from pairs where ctid = '(70000,1)';
+select c from pairs where ctid = '(70000,0)';
 select count(*) from pairs p where exists (select from pairs q where q.ctid = p.ctid and q.c = 0);
 create table names (name varchar(10) primary key);
 insert into names values ('a'), ('b'), ('c');

@@ -35,6 +35,7 @@ from sql.binder.bound import Const
 from sql.binder.inlining import Inliner
 from sql.binder.overloads.user_routines import own_operators
 from sql.binder.statement import new_state
+from sql.binder.system_values.refusals import stored_number_error
 from sql.catalog.key_orders import collate_clause
 from sql.catalog.key_versions.input_usage import computes_keys
 from sql.catalog.key_versions.key_changes import UNTRUSTED, with_trusted_indexes
@@ -394,9 +395,12 @@ async def open_query(
         explained = None
     await planned.open_portal(session, portal, explained=explained)
     execution: Any = portal.execution
-    if check is not None and portal.prepared.plan is not None:
+    if (plan := portal.prepared.plan) is not None:
         try:
-            check(portal.prepared.plan)
+            if plan.bound.returns_xmin_number:
+                raise stored_number_error()
+            if check is not None:
+                check(plan)
         except BaseException:
             execution.close()
             raise

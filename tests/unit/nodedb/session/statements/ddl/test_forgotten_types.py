@@ -21,7 +21,7 @@ CREATE TYPE c AS (x e, name text COLLATE "en-x-icu"); CREATE TYPE r AS RANGE (su
 CREATE TABLE t (k e PRIMARY KEY, a e[], c c, r r); CREATE VIEW v AS TABLE t;
 INSERT INTO t VALUES ('b', '{a}', '(a,x)', '[1,2)')
 """
-USE = "SELECT v, c::text FROM v GROUP BY v, a, c, r; SELECT k FROM t WHERE ctid = '(0,1)'"
+USE = "SELECT v, c::text FROM v GROUP BY v, a, c, r; SELECT k FROM t WHERE ctid = '(0,0)'"
 DROP = "DROP TABLE t CASCADE; DROP TYPE c, r, e, d"
 NAMES = ("e", "d", "c", "r", "r_multirange", "t", "v")
 FIRST_IDS = count(5_000_000, 10_000)
