@@ -318,43 +318,8 @@ _OTHER_ERRORS: Final = (
         '22P02 invalid input syntax for type oid: ".*"',
     ),
 )
-# Defects: one server refuses what the other accepts. They go when they are mended.
+# Defects: the node refuses what PostgreSQL accepts. They go when they are mended.
 _OPEN: Final = (
-    Known(
-        "an unknown privilege is not noticed beside an OID that names nothing",
-        "has_type_privilege(oid, text): select has_type_privilege(0::oid, 'any')",
-        r"has_(function|language|type)_privilege\(",
-        _BAD_PRIVILEGE,
-        "rows: NULL",
-    ),
-    Known(
-        "a pattern is not checked if the search begins behind the text",
-        "regexp_instr(text, text, int4): select regexp_instr('a', '(', 7)",
-        r"regexp_(instr|substr|count|replace)\(text, text, (text, )?int4",
-        "2201B invalid regular expression: .*",
-        _ROWS,
-    ),
-    Known(
-        "radians of the least float is 0",
-        "radians(float8): select radians(5e-324::float8)",
-        r"radians\(",
-        "22003 value out of range: underflow",
-        "rows: 0",
-    ),
-    Known(
-        "the bounds of an array without elements are not checked",
-        "array_fill(anyelement, _int4): select array_fill(1, '{0,2147483647}')",
-        r"array_fill\(",
-        "54000 array lower bound is too large: .*",
-        r"rows: \{\}",
-    ),
-    Known(
-        "a cast of a text to regclass takes a number for an OID, as only a literal should",
-        "varchar::regclass: select '12'::varchar::regclass",
-        r"regclass\(text\)|(text|varchar)::regclass",
-        r'42P01 relation "\d+" does not exist',
-        r"rows: (-|\d+)",
-    ),
     Known(
         "a time zone is checked even for an infinite time",
         "timezone(text, timestamp): select timezone('none', 'infinity'::timestamp)",

@@ -270,6 +270,9 @@ def _filled(
         )
     if min(sizes, default=0) < 0 or prod(sizes) > ELEMENTS_MAX:
         raise ProgramLimitExceeded(f"array size exceeds the maximum allowed ({ELEMENTS_MAX})")
+    for size, low in zip(sizes, lows, strict=True):
+        if size + low >= 1 << 31:
+            raise ProgramLimitExceeded(f"array lower bound is too large: {low}")
     count = prod(sizes) if sizes else 0
     context.memory.check(count * _REFERENCE_BYTES)
     return ArrayValue((value,) * count, tuple(sizes), tuple(lows)) if count else EMPTY_ARRAY

@@ -262,6 +262,7 @@ def _function_privilege(
     if routine is None:
         if isinstance(target, str):
             raise UndefinedFunction(f"function with OID {oid} does not exist")
+        _parse_privileges(privilege, "function")
         return None
     if oid not in LISTED_FUNCTIONS:
         return _holds_any(context, role_id, routine, _parse_privileges(privilege, "function"))
@@ -283,6 +284,7 @@ def _type_privilege(
     if place is None:
         if isinstance(target, str):
             raise UndefinedObject(f"type with OID {oid} does not exist")
+        _parse_privileges(privilege, "type")
         return None
     found = context.catalog.snapshot.get(place.oid)
     if isinstance(found, TypeDescriptor):
@@ -295,6 +297,7 @@ def _language_privilege(
 ) -> bool | None:
     name = target if isinstance(target, str) else LANGUAGE_NAMES.get(target)
     if name is None:
+        _parse_privileges(privilege, "language")
         return None
     if name not in LANGUAGE_OIDS:
         raise UndefinedObject(f'language "{name}" does not exist')

@@ -297,7 +297,10 @@ def _degrees(value: float) -> float:
 
 @implements("radians(float8)")
 def _radians(value: float) -> float:
-    return value * _RADIANS_PER_DEGREE
+    result = value * _RADIANS_PER_DEGREE
+    if value and not result:
+        float_underflow()
+    return result
 
 
 register("erf(float8)", math.erf)

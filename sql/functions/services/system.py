@@ -348,7 +348,7 @@ for _type in (
 
 @implements("regclass(text)", context=True)
 def _text_to_regclass(context: ExecutionContext, name: str) -> int:
-    return RegResolver(context.catalog).input(REGCLASS, name)
+    return RegResolver(context.catalog).relation_id(name)
 
 
 def _sequence(context: ExecutionContext, oid: int) -> Sequence:

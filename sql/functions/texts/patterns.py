@@ -383,9 +383,8 @@ def _regexp_replace_from(
 
 
 def _from(value: str, pattern: str, start: int, flags: RegexFlags) -> Iterator[re.Match[str]]:
-    if start > len(value) + 1:
-        return iter(())
-    return compile_matcher(pattern, flags).finditer(value, start - 1)
+    matcher = compile_matcher(pattern, flags)
+    return iter(()) if start > len(value) + 1 else matcher.finditer(value, start - 1)
 
 
 @implements(
