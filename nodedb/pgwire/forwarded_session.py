@@ -32,7 +32,7 @@ from nodedb.pgwire.fast_answers import FastAnswers
 from nodedb.pgwire.forwarding import carried_locks, reading_blocks
 from nodedb.pgwire.forwarding.channel import Channel
 from nodedb.pgwire.forwarding.remote_socket import OptionTrial, RemoteSocket
-from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
+from nodedb.pgwire.messages.errors import ConnectionLost, FatalError, log_unless_expected
 from nodedb.runtime.errors import LeaderChanged, StoreCorrupted, SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session import state
@@ -454,6 +454,15 @@ class ForwardedSession:
         self._send(f.SKIP_FRAME)
 
     def _end(self, data: bytes) -> None:
+        """Send a batch's end, or give the stream up: an error would deny what has committed."""
+        try:
+            self._send_end(data)
+        except Exception as error:  # noqa: BLE001  the gateway asks what has become of the batch
+            log_unless_expected(error)
+            # Not at once: the fast path calls this while it holds the connection's waiter.
+            self._node.timers.soon(lambda: self.abort("the answer could not be sent"))
+
+    def _send_end(self, data: bytes) -> None:
         session = self.context
         number = self._number if self.is_in_batch else 0
         self.is_in_batch = False

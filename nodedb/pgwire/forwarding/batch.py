@@ -84,10 +84,8 @@ class ClientBatch:
         self.started_at = 0.0
         self.parsed: ParsedTexts = {}
         """What its Parse messages brought."""
-        self.parsed_names: dict[str, str] = {}
-        """The text of the last Parse message for each statement name."""
         self.named: dict[str, tuple[str, tuple[int, ...]]] = {}
-        """The same, with the OIDs of its parameters."""
+        """The text and the parameters' OIDs of the last Parse message for each statement name."""
         self.kept: list[bytes] = []
         self.is_kept = True
         self.is_simple = False
@@ -214,7 +212,6 @@ class ClientBatch:
         # Declared types count as ``declared_type`` reads them: not at all for unknown.
         read = tuple(0 if each is None else each.oid for each in map(declared_type, oids))
         self.parsed[checksum_of(text, read)] = text, oids
-        self.parsed_names[message.statement] = text
         self.named[message.statement] = text, tuple(oids)
 
 
@@ -397,22 +394,27 @@ def statements_in(session: Session, batch: ClientBatch) -> list[Statement | None
     context = session.context
     decoder = FrontendDecoder()
     decoder.feed(b"".join(batch.kept))
-    names: dict[str, Statement | None] = {}
+    texts: dict[str, str] = {}
+    portals: dict[str, Statement | None] = {}
     executed: list[Statement | None] = []
     try:
         while (message := decoder.next_message()) is not None:
-            if isinstance(message, m.Query):
-                return statements_of(session, message.text)
-            if isinstance(message, m.Bind):
-                text = batch.parsed_names.get(message.statement)
-                if text is not None:
-                    names[message.portal] = context.node.plans.parse_one(
-                        text, context.settings.rules
-                    )
-                else:
-                    names[message.portal] = context.prepared[message.statement].statement
-            elif isinstance(message, m.Execute):
-                executed.append(names[message.portal])
+            match message:
+                case m.Parse(name, text):
+                    texts[name] = text
+                case m.Bind(portal, name) if name in texts:
+                    rules = context.settings.rules
+                    portals[portal] = context.node.plans.parse_one(texts[name], rules)
+                case m.Bind(portal, name):
+                    portals[portal] = context.prepared[name].statement
+                case m.Execute(portal):
+                    executed.append(portals[portal])
+                case m.Query(text):
+                    executed += [each.statement for each in session.parse_simple(text)]
+                case m.FunctionCallMessage():
+                    executed.append(None)
+                case _:
+                    pass
     except (SqlError, KeyError):
         return None
     return executed

@@ -231,6 +231,8 @@ class HomeForwarder:
             self._cycle.end_batch(self._front, self._front.transaction_status)
         except Exception as error:  # noqa: BLE001  no coroutine is there to catch it
             log_unless_expected(error)
+            if self._batch is not None:
+                self._forget_batch()
             self._cycle.fail_parked(ConnectionLost("the answer could not be passed on"))
         else:
             self._cycle.unpark(is_answered=True)

@@ -90,7 +90,7 @@ def _parsed_names(raw: bytes) -> list[str]:
     decoder.feed(raw)
     while (each := decoder.take_raw()) is not None:
         batch.add(each)
-    return list(batch.parsed_names)
+    return list(batch.named)
 
 
 def _wake(waiter: Waiter[None]) -> None:

@@ -52,7 +52,10 @@ def fail_lost_block(
         return
     if batch.may_commit:
         session.block.abandon()
-        raise outcome_unknown(link) if may_have_committed and not was_failed else LeaderChanged()
+        if was_failed or not may_have_committed:
+            raise LeaderChanged
+        session.block.may_have_committed = True  # A guard may drop this error.
+        raise outcome_unknown(link)
     session.block.begin(session.now())
     session.block.is_lost = True
     raise LeaderChanged
