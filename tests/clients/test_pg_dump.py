@@ -20,6 +20,12 @@ from tests.lib.servers import Serve
 FOLDER = Path(__file__).parent / "dump"
 RECORDED_DUMP = FOLDER / "library.dump"
 RECORDED_USE = FOLDER / "library_use.out"
+MAPPING_AND_SUBSCRIPTION = """
+CREATE FOREIGN DATA WRAPPER idle; CREATE SERVER far FOREIGN DATA WRAPPER idle;
+CREATE USER MAPPING FOR librarian SERVER far OPTIONS (password 'secret');
+CREATE SUBSCRIPTION news CONNECTION 'host=127.0.0.1' PUBLICATION news
+    WITH (connect = false, slot_name = NONE)
+"""
 
 pytestmark = pytest.mark.skipif(
     not (BINARIES / "pg_dump").exists(), reason="the clients of PostgreSQL 15 are not installed"
@@ -103,11 +109,13 @@ def test_objects_work_after_a_dump_of_postgresql_is_restored(server: str) -> Non
 
 def test_a_dump_has_the_definitions_of_its_snapshot(dumped_node: SqlServer) -> None:
     dsn = new_database(dumped_node.dsn(), "migrated", (FOLDER / "library.sql").read_text())
+    execute(dsn, MAPPING_AND_SUBSCRIPTION)
     before = run("pg_dump", dsn, "--schema-only")
     with dumped_node.connect(dbname="migrated") as exporter:
         exporter.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
         (snapshot,) = exporter.execute("SELECT pg_export_snapshot()").fetchone()
         execute(dsn, (FOLDER / "library_migration.sql").read_text())
+        execute(dsn, "DROP SERVER far CASCADE; DROP SUBSCRIPTION news")
         during = run("pg_dump", dsn, "--schema-only", f"--snapshot={snapshot}")
     assert comparable(during) == comparable(before)
     assert len(run("pg_dump", dsn, "--schema-only")) < len(before) * 0.8

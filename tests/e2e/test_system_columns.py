@@ -232,6 +232,17 @@ def with_chosen_keys(node: NodeProcess) -> psycopg.Connection:
         "SELECT 1 FROM staged a, staged b WHERE a.place < b.place",
         "SELECT 1 FROM staged a, staged b WHERE (a.k, a.place) < (b.k, b.place)",
         "SELECT greatest(a.place, b.place) FROM staged a, staged b",
+        "SELECT 1 FROM staged WHERE place > ANY (ARRAY(SELECT place FROM staged))",
+        "SELECT percentile_disc(0) WITHIN GROUP (ORDER BY place) FROM staged",
+        "SELECT array_agg(DISTINCT place ORDER BY place) FROM staged",
+        "DELETE FROM mail USING staged WHERE mail.k = staged.k AND mail.ctid > place",
+        "DELETE FROM mail WHERE (SELECT place FROM staged LIMIT 1) > ctid",
+        "SELECT 1 FROM mail WHERE (k, ctid) > (1, (SELECT place FROM staged LIMIT 1))",
+        "SELECT 1 FROM mail WHERE (ctid, k) < ('(100,0)', 0)",
+        "SELECT ctid FROM mail ORDER BY ctid LIMIT 1 FOR UPDATE",
+        "SELECT address FROM mail ORDER BY k, ctid FOR UPDATE",
+        """SELECT ctid, ntile(2) OVER (ORDER BY ctid), rank() OVER (PARTITION BY k ORDER BY ctid)
+            FROM mail""",
         """DO $$DECLARE r record; kept tid := '(0,0)'; BEGIN FOR r IN SELECT ctid FROM mail LOOP
             IF r.ctid > kept THEN kept := r.ctid; END IF; END LOOP; END$$""",
     ],
@@ -252,6 +263,10 @@ def test_ctids_of_chosen_keys_still_serve_claims_pages_and_purges(node):
         )
         bound, first = one(connection, page, "(0,0)")
         assert {first, one(connection, page, bound)[1]} == {"a", "z"}
+        assert one(connection, f"{page} FOR UPDATE", bound) == one(connection, page, bound)
+        by_row = page.replace("ctid > %s::tid", "(k, ctid) > (1, %s::tid)").replace("BY", "BY k,")
+        assert one(connection, by_row, "(0,0)") == (bound, first)
+        assert one(connection, by_row, bound) == one(connection, page, bound)
         assert (
             connection.execute("DELETE FROM mail WHERE ctid IN (SELECT place FROM staged)").rowcount
             == 2
@@ -282,6 +297,20 @@ def test_no_write_keeps_a_number_that_is_not_postgresqls(node, statement):
         connection.execute("CREATE TEMP TABLE stage AS SELECT xmin AS seen, 0::int8 x FROM counter")
         check_refused(connection, statement)
         assert one(connection, "SELECT id FROM counter, stage WHERE counter.xmin = seen") == (1,)
+
+
+def test_the_xmin_of_an_own_row_is_an_id_that_may_be_stored(node):
+    make_counter(node)
+    with node.connect() as connection, connection.transaction():
+        connection.execute("CREATE TEMP TABLE audit (x int8); UPDATE counter SET n = 1")
+        connection.execute("INSERT INTO audit SELECT xmin::text::bigint FROM counter")
+        assert one(connection, "SELECT x = txid_current() FROM audit") == (True,)
+
+
+def test_no_table_is_made_with_the_name_of_a_system_column(node):
+    make_counter(node)
+    with pytest.raises(psycopg.errors.DuplicateColumn):
+        query(node, "CREATE TABLE copied AS SELECT ctid, * FROM counter")
 
 
 def test_duplicates_of_one_commit_have_no_order_unless_their_key_has(node: NodeProcess) -> None:
@@ -502,7 +531,7 @@ def test_a_ctid_that_the_last_release_gave_is_refused(
 ) -> None:
     make_counter(node)
     with pytest.raises(psycopg.errors.NumericValueOutOfRange, match="not a ctid of this release"):
-        query(node, f"SELECT id FROM counter WHERE ctid {comparison} '{ctid}'")
+        query(node, f"SELECT id FROM counter WHERE ctid {comparison} '{ctid}' ORDER BY ctid")
 
 
 def test_a_snapshot_lists_whose_rows_it_does_not_see(node: NodeProcess) -> None:

@@ -17,6 +17,7 @@ from sql.binder.system_values.sources import given, given_rows, is_unrenewed, re
 from sql.binder.tree import walk
 from sql.catalog.base import FIRST_USER_ID
 from sql.functions.columns import system_columns as calls
+from sql.functions.columns.write_order import ROW_BOUND
 from sql.functions.registry import Function
 from sql.types.catalog import BOOL, FLOAT8, INT4, INT8, JSON, JSONB, NUMERIC, OID, TID, XID, XID8
 
@@ -200,7 +201,8 @@ def _is_equality(operator: Operator) -> bool:
 def _scalar_array(flow: ValueFlow, node: b.ScalarArrayExpr) -> Any:
     node = flow.below(node)
     if flow.any_mark((node.left, node.array)) is None:
-        return node
+        is_order = node.operator.name in _ORDERS
+        return replace(node, left=ordering.self_ordered(flow, node.left)) if is_order else node
     if not _is_equality(node.operator):
         return flow.refusing_all(node, f"applying {node.operator.name} to")
     left, array = _equated(flow, node.left, node.array)
@@ -219,17 +221,18 @@ def _distinct(flow: ValueFlow, node: b.DistinctExpr) -> Any:
 def _row_comparison(flow: ValueFlow, node: b.RowCompareExpr) -> Any:
     """Allow paging by a row that ends in a ``ctid``."""
     node = flow.below(node)
-    for pair in zip(node.left, node.right, strict=True):
-        marked = [(mark, each) for each in pair if (mark := flow.mark(each)) is not None]
-        if not all(ordering.is_ctid(*each) for each in marked) or (
-            sum(bool(mark.sources) for mark, _ in marked) > 1
-        ):
+    pairs = [list(pair) for pair in zip(node.left, node.right, strict=True)]
+    for pair in pairs:
+        marked = [(at, mark) for at in (0, 1) if (mark := flow.mark(pair[at])) is not None]
+        if len(marked) > 1 or not all(ordering.is_ctid(mark, pair[at]) for at, mark in marked):
             return flow.refusing_all(node, "comparing rows that contain")
-        for mark, _ in marked:
-            ordering.note_bound(flow, mark)
-    if flow.any_mark((*node.left, *node.right)) is not None:
-        return node
-    left, right = (_self_ordered(flow, each) for each in (node.left, node.right))
+        for at, mark in marked:
+            side = ordering.FLIPPED[node.comparison] if at else node.comparison
+            bound = ordering.as_bound(flow, pair[1 - at], mark, side)
+            pair[1 - at] = b.CallExpr(ROW_BOUND, (bound,), TID)
+        if not marked:
+            pair[:] = _self_ordered(flow, pair)
+    left, right = zip(*pairs, strict=True)
     return replace(node, left=left, right=right)
 
 

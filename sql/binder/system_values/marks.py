@@ -93,6 +93,8 @@ class Findings:
     """The ctids that are compared with a value from outside the statement."""
     bounded_roots: set[int] = field(default_factory=set)
     """The hierarchies whose ctids are compared with such a value by order."""
+    ends: set[tuple[int, str]] = field(default_factory=set)
+    """Each of those with "<" or ">" for the side of its bound, and "sorted" if a step pages it."""
     ranked: set[CtidSource] = field(default_factory=set)
     """The ctids that are put into the order of their writes."""
     sought: set[CtidSource] = field(default_factory=set)

@@ -6,7 +6,8 @@ through a table: they sort all of it, and hand out ctids that come back as bound
 *order of values*, which is that of the keys.
 
 Where the client chooses the keys, the two orders have nothing in common. A statement that hands out
-such ctids in some order then has to show that it pages, by a bound or by ``ntile``.
+such ctids in some order then has to show that it pages, by a bound or by ``ntile``. So has one that
+takes a ctid as a bound, by sorting or by a second bound.
 """
 
 from __future__ import annotations
@@ -32,9 +33,10 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.functions.registry import Function
 
-_FLIPPED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
+FLIPPED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
 _ABOVE_SORT: Final = (b.LimitPlan, b.LockPlan, b.DistinctPlan)
 _ORDERING: Final = "ordering rows by"
+_LOCKING: Final = "locking rows in the order of"
 _LATEST: Final = "returning the greatest values of"
 
 
@@ -87,8 +89,13 @@ def is_by_value(flow: ValueFlow, mark: Mark, whole: b.LogicalPlan | None = None)
     is_paged = any(source.root_id in paged for source in mark.sources)
     if whole is None or not is_paged or is_correlated(whole):
         return False
-    flow.by_value |= mark.sources
+    _page(flow, mark)
     return True
+
+
+def _page(flow: ValueFlow, mark: Mark) -> None:
+    flow.by_value |= mark.sources
+    flow.found.ends.update((source.root_id, "sorted") for source in mark.sources)
 
 
 def _rank(flow: ValueFlow, ctid: b.BoundExpr, mark: Mark) -> b.BoundExpr:
@@ -114,23 +121,34 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
         flow.fallible.add(id(found))
         return found
     if not all(is_read):
-        note_bound(flow, mark)
+        left, right = call.args
+        if is_read[0]:
+            right = as_bound(flow, right, mark, comparison)
+        else:
+            left = as_bound(flow, left, mark, FLIPPED[comparison])
+        call = replace(call, args=(left, right))
     # Of two ctids, one from a sub-query is the bound, so that the table is searched by its key.
     first, second = ((bool(m and m.direct), read) for m, read in zip(marks, is_read, strict=True))
     if first == second:
         return call
     left, right = call.args if first > second else call.args[::-1]
-    function = calls.BOUNDED[comparison if first > second else _FLIPPED[comparison]]
+    function = calls.BOUNDED[comparison if first > second else FLIPPED[comparison]]
     tables = _tables(flow, mark)
     by_key = len(tables) == 1 or all(map(has_rowid, tables))
     args = flow.address(left) if by_key else flow.bare(left), right, b.Const(by_key, BOOL)
     return b.CallExpr(function, args, BOOL, span=call.span)
 
 
-def note_bound(flow: ValueFlow, mark: Mark) -> None:
-    """Note that a ctid is compared by order with a value from outside the statement."""
+def as_bound(flow: ValueFlow, bound: b.BoundExpr, mark: Mark, comparison: str) -> b.BoundExpr:
+    """Return a value from outside the statement that a ctid is compared with by order."""
+    roots = {source.root_id for source in mark.sources}
     flow.found.probed |= mark.sources
-    flow.found.bounded_roots.update(source.root_id for source in mark.sources)
+    flow.found.bounded_roots |= roots
+    flow.found.ends.update((root, comparison[0]) for root in roots)
+    ends = {end for root, end in flow.known.ends if root in roots}
+    if "sorted" in ends or ends >= {"<", ">"} or _has_ordered_keys(flow, mark):
+        return bound
+    return b.CallExpr(write_order.PAGE_BOUND, (bound,), TID, span=bound.span)
 
 
 def _rechecked_rank(flow: ValueFlow, ctid: b.BoundExpr, both: Mark) -> b.BoundExpr:
@@ -187,7 +205,9 @@ def sort_keys(
     done: list[b.SortItem] = []
     for key in keys:
         value, mark = key.expression, flow.mark(key.expression)
-        is_ambiguous = mark is not None and _is_ambiguous(flow, mark)
+        is_ambiguous = mark is not None and (
+            not _has_ordered_keys(flow, mark) if groups else _is_ambiguous(flow, mark)
+        )
         if mark is None:
             done.append(replace(key, expression=self_ordered(flow, value)))
         elif mark.kind == "ctid" and is_by_value(flow, mark, whole):
@@ -276,12 +296,20 @@ def _sort(
         flow.by_value |= mark.sources  # The index then has the order.
     ties: list[Tie] = []
     groups = [key.expression for key in keys[:count]]
-    is_claim = is_batch or b.LockPlan in steps
+    lock = steps.get(b.LockPlan)
+    is_claim = is_batch and lock is not None and any(each.wait == "skip" for each in lock.locks)
     is_by_writes = bool(grouped) or (is_claim and mark is not None and _is_ambiguous(flow, mark))
+    is_first = marked[0] is keys[0]
     keys[count:] = sort_keys(flow, keys[count:], groups, None if is_by_writes else sort.input, ties)
-    if distinct is None and type(rows) is b.ProjectPlan and not ties:
+    if is_batch or lock is not None:  # No window can look for ties below a lock.
+        is_any_order = is_batch or is_first
+        refused = (t for t in ties if t.check is write_order.UNAMBIGUOUS or not is_any_order)
+        keys += [b.SortItem(flow.refusing(tie.ctid, _LOCKING)) for tie in refused]
+        rows = rows if ties or distinct else _by_keys(flow, rows, keys)
+        return b.SortPlan(rows, tuple(keys)), []
+    if distinct is None and not ties:
         rows = _by_keys(flow, rows, keys)
-    rows, checks = _flagged(flow, rows, () if is_claim else ties)
+    rows, checks = _flagged(flow, rows, ties)
     return b.SortPlan(rows, tuple(keys)), checks
 
 
@@ -295,8 +323,10 @@ def _is_batch(
     return (type(limit.input) is b.LockPlan or not is_single) and not is_correlated(sort)
 
 
-def _by_keys(flow: ValueFlow, rows: b.ProjectPlan, keys: list[b.SortItem]) -> b.ProjectPlan:
+def _by_keys(flow: ValueFlow, rows: b.LogicalPlan, keys: list[b.SortItem]) -> b.LogicalPlan:
     """Sort by a table's key in place of a ``ctid`` that has its order. This changes ``keys``."""
+    if type(rows) is not b.ProjectPlan:
+        return rows
     for at, key in enumerate(keys):
         values = {c.id: each for c, each in zip(rows.columns, rows.expressions, strict=True)}
         value = values.get(getattr(key.expression, "id", 0))

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from sql.binder.bound import CallExpr
 from sql.errors import FeatureNotSupported
+from sql.functions.columns.system_columns import row_facts, stable_function
 from sql.functions.registry import Function
 from sql.types.catalog import ANY
 
@@ -60,7 +61,10 @@ def refused(
         message = f'{use} system column "{column}" is not supported'
         raise FeatureNotSupported(message, detail=detail, hint=hint)
 
-    return _checking(value, check)
+    function = Function(
+        0, "refused", (ANY,), value.type, check, volatility="stable", needs_context=True
+    )
+    return CallExpr(function, (value,), value.type, typmod=value.typmod, span=value.span)
 
 
 def stored_number_error() -> FeatureNotSupported:
@@ -73,16 +77,12 @@ def stored_number_error() -> FeatureNotSupported:
 
 
 def refused_for_storing(value: BoundExpr) -> CallExpr:
-    """Return a value that raises that error."""
+    """Return a value that raises that error, unless it is the id of its own transaction."""
 
-    def check(_context: ExecutionContext, _datum: Datum) -> Datum:
-        raise stored_number_error()
+    async def check(context: ExecutionContext, datum: Datum) -> Datum:
+        if datum != row_facts(context).shown_xid():
+            raise stored_number_error()
+        return datum
 
-    return _checking(value, check)
-
-
-def _checking(value: BoundExpr, check: Callable[[ExecutionContext, Datum], Datum]) -> CallExpr:
-    function = Function(
-        0, "refused", (ANY,), value.type, check, volatility="stable", needs_context=True
-    )
+    function = stable_function("refused", value.type, check)
     return CallExpr(function, (value,), value.type, typmod=value.typmod, span=value.span)

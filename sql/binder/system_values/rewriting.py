@@ -175,6 +175,11 @@ def _aggregate(flow: ValueFlow, node: b.AggregatePlan) -> Any:
                 args = tuple(flow.refusing(each, "ordering rows by") for each in args)
                 order = [flow.refusing_all(key, "ordering rows by") for key in order]
             mark = merged((mark, sorted_mark))
+        elif order:
+            args = tuple(ordering.self_ordered(flow, each) for each in args)
+            order = [
+                replace(k, expression=ordering.self_ordered(flow, k.expression)) for k in order
+            ]
         flow.note_column(column, mark)
         direct = tuple(flow.refusing(flow.visit(each), "this use of") for each in call.direct)
         test = call.filter and flow.visit(call.filter)

@@ -66,6 +66,7 @@ from sql.ddl.tables.columns import (
     append_column,
     give_values,
     new_column,
+    refuse_system_name,
     set_generated,
 )
 from sql.ddl.tables.constraints import add_check, add_foreign_key, add_key, merge_check
@@ -591,6 +592,8 @@ def result_columns(statement: CreateTableAs, output: tuple[ViewColumn, ...]) -> 
             )
         if any(column.name == label for column in columns):
             raise DuplicateColumn(f'column "{label}" specified more than once')
+        if not statement.materialized_view:  # Its dump loads, and earlier releases have made such.
+            refuse_system_name(label)
         columns.append(
             Column(
                 name=label,

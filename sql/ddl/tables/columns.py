@@ -37,6 +37,7 @@ from sql.ddl.tables.not_nulls import declared_not_null, merged_not_null
 from sql.ddl.tables.sequence import RANGES, make_sequence
 from sql.ddl.tables.table_settings import compression_letter, storage_letter
 from sql.errors import (
+    DuplicateColumn,
     InvalidObjectDefinition,
     InvalidParameterValue,
     InvalidTableDefinition,
@@ -73,6 +74,12 @@ class Definition:
     """What it asks for; the new column does not have it yet."""
 
 
+def refuse_system_name(name: str) -> None:
+    """Raise DuplicateColumn (42701) if a table's column would have a system column's name."""
+    if name in SYSTEM_COLUMNS:
+        raise DuplicateColumn(f'column name "{name}" conflicts with a system column name')
+
+
 def analyze_definition(
     env: DdlCatalog,
     source: ColumnDefinition,
@@ -83,10 +90,7 @@ def analyze_definition(
 
     SqlSyntaxError (42601) for constraints that contradict each other.
     """
-    if source.name in SYSTEM_COLUMNS:
-        from sql.errors import DuplicateColumn  # noqa: PLC0415 - only this branch
-
-        raise DuplicateColumn(f'column name "{source.name}" conflicts with a system column name')
+    refuse_system_name(source.name)
     serial = serial_type(source.type_name)
     sql_type, typmod = given or (
         (serial, -1) if serial is not None else resolve_type(env.catalog, source.type_name)

@@ -12,6 +12,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Final, NamedTuple, cast
 
 from sql.errors import FeatureNotSupported
+from sql.functions.columns.row_addresses import is_page
 from sql.functions.columns.system_columns import keeps_order, map_key, row_facts, stable_function
 from sql.functions.registry import AggregateFunction, Function
 from sql.types.catalog import BOOL, BYTEA, TID
@@ -83,6 +84,24 @@ def _self_ordered(tid: Tid) -> Tid:
     return tid
 
 
+def _of_page(bound: Tid) -> Tid:
+    if not is_page(bound):
+        raise _unknown_order(
+            "A ctid from another statement is compared in the order of the table's key.",
+            "Compare the keys or a timestamp. To read a table in pages, add ORDER BY ctid.",
+        )
+    return bound
+
+
+def _of_row(bound: Tid) -> Tid:
+    if is_page(bound) and bound != (0, 0):
+        raise _unknown_order(
+            "A comparison of rows has the address of a page, and a ctid names no page.",
+            "Begin at '(0,0)', or compare the ctid outside the row.",
+        )
+    return bound
+
+
 REMEMBERED: Final = stable_function("ctid", TID, _remembered)
 """``f(root table id, ctid, rank)`` returns the ctid, and keeps its rank for ``RANK_OF``."""
 RANK_OF: Final = stable_function("write_rank", BYTEA, _rank_of)
@@ -91,6 +110,10 @@ UNTIED: Final = Function(0, "is_untied", (BOOL,), BOOL, _untied, volatility="sta
 """``f(is_tied)`` is true, or raises 0A000."""
 UNAMBIGUOUS: Final = Function(0, "is_alone", (BOOL,), BOOL, _unambiguous, volatility="stable")
 """The same for rows whose returned ctids could be taken for either order."""
+PAGE_BOUND: Final = Function(0, "page_bound", (TID,), TID, _of_page, volatility="stable")
+"""``f(bound)`` returns the address of a page, and raises 0A000 for a ctid."""
+ROW_BOUND: Final = Function(0, "row_bound", (TID,), TID, _of_row, volatility="stable")
+"""``f(bound)`` returns a ctid or (0,0), and raises 0A000 for any other address of a page."""
 SELF_ORDERED: Final = Function(0, "ordered", (TID,), TID, _self_ordered, volatility="stable")
 """``f(tid)`` returns a tid that no table has just given, or raises 0A000 if it has no order."""
 

@@ -10,8 +10,10 @@ from typing import TYPE_CHECKING
 
 from sql.catalog.descriptor import is_foreign
 from sql.catalog.descriptors.foreign import ForeignDataWrapper, ForeignServer, UserMapping
+from sql.functions.definitions.as_listed import listed_context
+from sql.system_catalogs.catalog_view import catalog_view
 from sql.system_catalogs.producers.information_schema import information_table
-from sql.system_catalogs.registry import Record, role_table, system_table
+from sql.system_catalogs.registry import Record, live_table, system_table
 from sql.types.array import ArrayValue
 
 if TYPE_CHECKING:
@@ -19,6 +21,7 @@ if TYPE_CHECKING:
 
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptors.foreign import Options
+    from sql.functions.context import ExecutionContext
     from sql.system_catalogs.catalog_view import CatalogView
     from sql.system_catalogs.producers.information_schema import RoleView
 
@@ -103,12 +106,16 @@ def _mapped_name(view: CatalogView, mapping: UserMapping, public: str) -> str:
     return view.role_name(mapping.role_id) if mapping.role_id else public
 
 
-@role_table("pg_user_mappings")
-def pg_user_mappings(view: CatalogView, catalog: Catalog) -> Iterator[Record]:
-    """User mappings, for everybody."""
+@live_table("pg_user_mappings")
+def pg_user_mappings(context: ExecutionContext, newest: CatalogView) -> Iterator[Record]:
+    """User mappings, for everybody. A dump gets those of its snapshot, with its present rights."""
+    catalog = context.catalog
+    listed = listed_context(context).catalog.all_databases
+    view = catalog_view(listed, catalog.database_id, newest.postgres)
     for mapping in view.defined(UserMapping):
         server = _server(view, mapping.server_id)
-        is_shown = _may_read_options(catalog, mapping, server)
+        present = _server(newest, server.id) if catalog.snapshot.get(server.id) else server
+        is_shown = _may_read_options(catalog, mapping, present)
         yield {
             "umid": mapping.id,
             "srvid": server.id,

@@ -8,6 +8,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from sql.catalog.descriptors.subscriptions import Subscription
+from sql.functions.definitions.as_listed import listed_context
 from sql.system_catalogs.registry import Record, live_table
 from sql.types.array import ArrayValue
 from sql.versions import Change
@@ -25,7 +26,7 @@ _STREAMING: Final = {"off": "f", "on": "t", "parallel": "p"}
 def pg_subscription(context: ExecutionContext, view: CatalogView) -> Iterator[Record]:
     """List the subscriptions of all databases."""
     has_modes = Change.CATALOG_SHAPES in view.postgres.changes
-    for each in context.catalog.all_databases.all(Subscription):
+    for each in listed_context(context).catalog.all_databases.all(Subscription):
         yield {
             "oid": each.id,
             "subdbid": each.database_id,
