@@ -48,6 +48,7 @@ _SYNC: Final = b"S\0\0\0\x04"
 _PARSE: Final = ord("P")
 _FLUSH: Final = ord("H")
 _TERMINATE: Final = ord("X")
+_EXECUTING: Final = frozenset(b"EQF")
 _COPY_ENDS: Final = frozenset(b"cf")
 _PREPARES: Final = (m.Parse, m.DescribeStatement)
 _FREE_IN_BLOCKS: Final = (
@@ -67,6 +68,7 @@ class ClientBatch:
 
     relayed_digest: blake2b | None = None
     """Of what the client has got before the batch's end."""
+    _has_copied = False
     is_amid_message = False
     """The client has got the beginning of a message, and would take an error for its rest."""
 
@@ -113,12 +115,15 @@ class ClientBatch:
                 self.is_copying = False
                 # In an extended query a Sync before the data was in vain; another one follows.
                 self.is_closed = self.is_simple
+                self._has_copied = True
         elif raw == _SYNC:
             self.is_closed, self.is_simple = True, False
         elif tag in _ANSWERED_ALONE and not self._is_skipping:
             self.is_closed = self.is_simple = True
         elif tag == _PARSE:
             self._note_raw_parse(raw)
+        if self._has_copied and tag in _EXECUTING:
+            self.statements = None  # They were worked out before the COPY opened the batch again.
         self._kept_bytes += len(raw)
         if self.is_streaming and self._kept_bytes > KEPT_BYTES_MAX:
             self.is_kept = False

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from nodedb.pgwire.forwarding.batch import statements_in
 from nodedb.session.peers import message as f
-from sql.ast.utility import CloseCursor, Fetch
+from sql.ast.utility import Begin, CloseCursor, Fetch
 
 if TYPE_CHECKING:
     from nodedb.pgwire.forwarding.home_losses import HomeBatch
@@ -41,7 +41,8 @@ class UpstreamNews:
         """Tell whether a batch may commit its block, or a pinned session's statement."""
         if batch.statements is None:
             batch.statements = statements_in(self._front, batch)
-        is_in_block = self._front.context.block.forwarded_state != "idle" or batch.begins_block
+        first = next(iter(batch.statements or ()), None)  # A CALL before a BEGIN may commit.
+        is_in_block = self._front.context.block.forwarded_state != "idle" or type(first) is Begin
         if is_in_block or batch.is_first or batch.statements is None:
             return batch.may_commit
         return not all(isinstance(each, Fetch | CloseCursor) for each in batch.statements)

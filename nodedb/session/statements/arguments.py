@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, cast
 
 from nodedb.session.context.api import ResultColumn
 from nodedb.session.execution import as_of, planned, preparing
+from nodedb.session.plans.plan_cache import is_dml
 from sql.ast.query import (
     NullLiteral,
     Parameter,
@@ -18,7 +19,7 @@ from sql.ast.query import (
 )
 from sql.ast.walk import transform
 from sql.binder import bind_expression
-from sql.errors import SqlSyntaxError, WrongObjectType
+from sql.errors import FeatureNotSupported, SqlSyntaxError, WrongObjectType
 from sql.types.catalog import JSON, TEXT
 from sql.types.io import text_output
 
@@ -63,7 +64,15 @@ def explain_columns(statement: u.Explain) -> tuple[ResultColumn, ...]:
 async def evaluate_arguments(
     session: SessionContext, prepared: PreparedStatement, statement: u.ExecutePrepared
 ) -> tuple[Datum, ...]:
-    """Evaluate EXECUTE's arguments to the statement's parameter types."""
+    """Evaluate EXECUTE's arguments to the statement's parameter types.
+
+    Raises 0A000 for what only the protocol can prepare: a gateway would not know that it commits.
+    """
+    if prepared.statement is None or not is_dml(prepared.statement):
+        raise FeatureNotSupported(
+            f'EXECUTE of the utility statement "{statement.name}" is not supported',
+            hint="Execute it through the protocol, or send its text.",
+        )
     types = prepared.parameter_types
     if not types:
         return ()  # PostgreSQL does not look at the arguments then.

@@ -1,7 +1,7 @@
 """A block's COMMIT takes effect at the upstream, among other statements, and its answer is lost."""
 
 import pytest
-from forwarding_world import SYNC, bind, execute, parse, query
+from forwarding_world import COPY_DONE, SYNC, bind, copy_data, execute, parse, query
 
 ROWS = "SELECT b FROM t ORDER BY a"
 
@@ -41,6 +41,30 @@ def test_a_pipeline_that_has_committed_is_in_doubt_and_ran_once(world, client, h
     answers = client.send(unnamed("UPDATE t SET b = b || '+' WHERE a = 1") + ENDINGS[ending])
     assert errors(answers + client.answers(40)) == ["ERROR 40003"]
     assert world.client(1).rows(ROWS) == ["x+", "y"]
+
+
+def test_so_is_a_commit_behind_the_rows_of_a_copy(world, client):
+    client.forward("BEGIN; UPDATE t SET b = b")
+    client.send(unnamed("/* app */ COPY t FROM STDIN") + SYNC)
+    world.upstream.mute()
+    answers = client.send(copy_data("3\tz\n") + COPY_DONE + unnamed("COMMIT") + SYNC)
+    assert errors(answers + client.answers(40)) == ["ERROR 40003"]
+    assert world.client(1).rows(ROWS) == ["x", "y", "z"]
+
+
+def test_so_is_a_routine_of_a_pinned_session_that_commits_before_a_begin(world, pinned):
+    world.upstream.mute()
+    routine = "DO $$BEGIN INSERT INTO t VALUES (3, 'z'); COMMIT; END$$"
+    answers = pinned.send(unnamed(routine, "BEGIN") + SYNC)
+    assert errors(answers + pinned.answers(40)) == ["FATAL 40003"]
+    assert world.client(1).rows(ROWS) == ["x", "y", "z"]
+
+
+@pytest.mark.parametrize("text", ["EXECUTE ending", "EXPLAIN EXECUTE ending"])
+def test_no_commit_hides_behind_execute(client, text):
+    client.send(parse("COMMIT", "ending"), SYNC)
+    client.forward("BEGIN; UPDATE t SET b = b")
+    assert errors(client.run(text)) == ["ERROR 0A000"]
 
 
 @pytest.mark.parametrize("is_lost", [False, True])
