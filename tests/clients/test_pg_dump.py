@@ -121,6 +121,18 @@ def test_a_dump_has_the_definitions_of_its_snapshot(dumped_node: SqlServer) -> N
     assert len(run("pg_dump", dsn, "--schema-only")) < len(before) * 0.8
 
 
+def test_a_snapshot_shows_a_password_by_the_owners_of_its_own_time(dumped_node: SqlServer) -> None:
+    dsn = new_database(dumped_node.dsn(), "mapped", MAPPING_AND_SUBSCRIPTION)
+    execute(dsn, "CREATE USER MAPPING FOR PUBLIC SERVER far OPTIONS (password 'old')")
+    shown = "SELECT umoptions FROM pg_user_mappings WHERE usename = 'public'"
+    with dumped_node.connect(dbname="mapped") as reader:
+        reader.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET ROLE librarian")
+        reader.execute("SELECT count(*) FROM pg_class")
+        execute(dsn, "DROP USER MAPPING FOR PUBLIC SERVER far; ALTER SERVER far OWNER TO librarian")
+        assert reader.execute(shown).fetchall() == [(None,)]
+    execute(dsn, "DROP SERVER far CASCADE; DROP SUBSCRIPTION news")
+
+
 def test_options_of_toast_tables_are_left_out(server: str) -> None:
     table = "CREATE TABLE t (s text) WITH (toast.autovacuum_enabled = off, fillfactor = 70)"
     assert "WITH (fillfactor='70');" in dump(new_database(server, "toasted", table))

@@ -241,6 +241,14 @@ def with_chosen_keys(node: NodeProcess) -> psycopg.Connection:
         "SELECT 1 FROM mail WHERE (ctid, k) < ('(100,0)', 0)",
         "SELECT ctid FROM mail ORDER BY ctid LIMIT 1 FOR UPDATE",
         "SELECT address FROM mail ORDER BY k, ctid FOR UPDATE",
+        "SELECT address FROM mail ORDER BY ctid OFFSET 1 FOR UPDATE",
+        "SELECT k FROM staged ORDER BY (k, place)",
+        "SELECT k FROM staged ORDER BY staged",
+        "SELECT array_agg(k ORDER BY ARRAY[place]) FROM staged",
+        """SELECT 1 FROM mail WHERE ctid > (SELECT place FROM staged LIMIT 1)
+            ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED""",
+        """WITH page AS (SELECT ctid AS place, k FROM mail WHERE ctid > '(0,0)' ORDER BY 1 LIMIT 9)
+            DELETE FROM mail USING page WHERE mail.k = page.k AND mail.ctid > place""",
         """SELECT ctid, ntile(2) OVER (ORDER BY ctid), rank() OVER (PARTITION BY k ORDER BY ctid)
             FROM mail""",
         """DO $$DECLARE r record; kept tid := '(0,0)'; BEGIN FOR r IN SELECT ctid FROM mail LOOP
@@ -307,10 +315,18 @@ def test_the_xmin_of_an_own_row_is_an_id_that_may_be_stored(node):
         assert one(connection, "SELECT x = txid_current() FROM audit") == (True,)
 
 
-def test_no_table_is_made_with_the_name_of_a_system_column(node):
+@pytest.mark.parametrize(
+    "script",
+    [
+        "CREATE TABLE copied AS SELECT ctid, * FROM counter",
+        "CREATE VIEW box AS SELECT 1.5 AS xmin; CREATE TABLE copied (LIKE box)",
+        "CREATE TYPE extent AS (xmin real); CREATE TABLE copied OF extent",
+    ],
+)
+def test_no_table_is_made_with_the_name_of_a_system_column(node, script):
     make_counter(node)
     with pytest.raises(psycopg.errors.DuplicateColumn):
-        query(node, "CREATE TABLE copied AS SELECT ctid, * FROM counter")
+        query(node, script)
 
 
 def test_duplicates_of_one_commit_have_no_order_unless_their_key_has(node: NodeProcess) -> None:

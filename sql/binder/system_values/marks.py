@@ -95,6 +95,8 @@ class Findings:
     """The hierarchies whose ctids are compared with such a value by order."""
     ends: set[tuple[int, str]] = field(default_factory=set)
     """Each of those with "<" or ">" for the side of its bound, and "sorted" if a step pages it."""
+    rows_with_tids: set[int] = field(default_factory=set)
+    """The ids of the columns that are rows with a tid from outside the statement."""
     ranked: set[CtidSource] = field(default_factory=set)
     """The ctids that are put into the order of their writes."""
     sought: set[CtidSource] = field(default_factory=set)

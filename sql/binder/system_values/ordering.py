@@ -54,15 +54,22 @@ def is_ctid(mark: Mark | None, value: b.BoundExpr) -> bool:
 
 
 def is_passed_on(flow: ValueFlow, value: b.BoundExpr) -> bool:
-    """Tell whether a value is a tid from a column, a parameter or a routine, and maybe a ctid."""
-    return value.type.base is TID and flow.mark(value) is None
+    """Tell whether a value is a tid that no table has just given, or an array or a row with one."""
+    if flow.mark(value) is not None:
+        return False
+    if type(value) is b.RowExpr:
+        return any(is_passed_on(flow, each) for each in value.items)
+    if type(value) is b.ColumnVar and value.id in flow.found.rows_with_tids:
+        return True
+    return (value.type.base.element or value.type).base is TID
 
 
 def self_ordered(flow: ValueFlow, value: b.BoundExpr) -> b.BoundExpr:
     """Return a value that is about to be ordered. A ctid that was passed on fails."""
     if not is_passed_on(flow, value):
         return value
-    return b.CallExpr(write_order.SELF_ORDERED, (value,), value.type, span=value.span)
+    function = write_order.self_ordered(value.type)
+    return b.CallExpr(function, (value,), value.type, span=value.span)
 
 
 def _is_key_in_order(table: Table) -> bool:
@@ -120,6 +127,8 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
         found = b.CallExpr(function, tuple(pairs), BOOL, span=call.span)
         flow.fallible.add(id(found))
         return found
+    if all(is_read) and not _has_ordered_keys(flow, mark) and not _is_end(flow, call.args):
+        return flow.refusing_all(call, "comparing the rows of a page by")  # type: ignore[no-any-return]
     if not all(is_read):
         left, right = call.args
         if is_read[0]:
@@ -137,6 +146,12 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
     by_key = len(tables) == 1 or all(map(has_rowid, tables))
     args = flow.address(left) if by_key else flow.bare(left), right, b.Const(by_key, BOOL)
     return b.CallExpr(function, args, BOOL, span=call.span)
+
+
+def _is_end(flow: ValueFlow, ctids: Sequence[b.BoundExpr]) -> bool:
+    """Tell whether one of some ctids is a single one that a query has picked to end a page."""
+    marks = map(flow.mark, ctids)
+    return any(type(each) is b.SubqueryExpr for each in ctids) or any(m and m.makers for m in marks)
 
 
 def as_bound(flow: ValueFlow, bound: b.BoundExpr, mark: Mark, comparison: str) -> b.BoundExpr:
@@ -298,11 +313,11 @@ def _sort(
     groups = [key.expression for key in keys[:count]]
     lock = steps.get(b.LockPlan)
     is_claim = is_batch and lock is not None and any(each.wait == "skip" for each in lock.locks)
-    is_by_writes = bool(grouped) or (is_claim and mark is not None and _is_ambiguous(flow, mark))
-    is_first = marked[0] is keys[0]
+    is_by_writes = bool(grouped) or (is_claim and bool(mark and not _has_ordered_keys(flow, mark)))
+    # Without a limit, such a sort only chooses the order of the locks.
+    is_any_order = is_batch or (marked[0] is keys[0] and b.LimitPlan not in steps)
     keys[count:] = sort_keys(flow, keys[count:], groups, None if is_by_writes else sort.input, ties)
     if is_batch or lock is not None:  # No window can look for ties below a lock.
-        is_any_order = is_batch or is_first
         refused = (t for t in ties if t.check is write_order.UNAMBIGUOUS or not is_any_order)
         keys += [b.SortItem(flow.refusing(tie.ctid, _LOCKING)) for tie in refused]
         rows = rows if ties or distinct else _by_keys(flow, rows, keys)

@@ -71,6 +71,8 @@ def _note(
 ) -> None:
     for column, value in zip(columns, values, strict=True):
         flow.note_column(column, flow.mark(value))
+        if ordering.is_passed_on(flow, value):
+            flow.found.rows_with_tids.add(column.id)
 
 
 def _copy(flow: ValueFlow, columns: Sequence[b.OutputColumn], *inputs: Any) -> None:

@@ -393,6 +393,7 @@ class _Builder:
                 require_type_usage(self.env, found.id)
             for each in attributes_in(found) or ():
                 if not each.dropped:
+                    refuse_system_name(each.name)
                     self._append_plain(each.name, each.type_oid, each.typmod, each.collation)
             return
         if found is None or isinstance(found, TypeDescriptor):

@@ -16,11 +16,13 @@ from sql.functions.columns.row_addresses import is_page
 from sql.functions.columns.system_columns import keeps_order, map_key, row_facts, stable_function
 from sql.functions.registry import AggregateFunction, Function
 from sql.types.catalog import BOOL, BYTEA, TID
+from sql.types.weak_cache import weak_cache
 
 if TYPE_CHECKING:
     from sql.functions.columns.row_addresses import Tid
     from sql.functions.columns.system_columns import RowMap
     from sql.functions.context import ExecutionContext
+    from sql.types.base import Datum, SqlType
 
 LAST_RANK: Final = b"\xff" * 17
 """The rank of a version that is newer than the statement."""
@@ -75,13 +77,24 @@ def _unambiguous(has_several: bool) -> bool:  # noqa: FBT001
     return True
 
 
-def _self_ordered(tid: Tid) -> Tid:
-    if not keeps_order(tid):
-        raise _unknown_order(
-            "A ctid that was stored or passed on does not tell when its row was written.",
-            "Order the ctids in the statement that reads them, or store the rows' keys.",
-        )
-    return tid
+@weak_cache
+def self_ordered(sql_type: SqlType) -> Function:
+    """Return ``f(value)`` for a tid that no table has just given, or an array or a row with one.
+
+    It raises 0A000 unless the value is known to have an order.
+    """
+    is_array, is_tid = sql_type.base.element is not None, sql_type.base is TID
+
+    def check(value: Datum) -> Datum:
+        tids = filter(None, value.elements if is_array else (value,))
+        if not (is_tid or is_array) or not all(map(keeps_order, tids)):
+            raise _unknown_order(
+                "A ctid that was stored or passed on does not tell when its row was written.",
+                "Order the ctids in the statement that reads them, or store the rows' keys.",
+            )
+        return value
+
+    return Function(0, "ordered", (sql_type,), sql_type, check, volatility="stable")
 
 
 def _of_page(bound: Tid) -> Tid:
@@ -114,8 +127,6 @@ PAGE_BOUND: Final = Function(0, "page_bound", (TID,), TID, _of_page, volatility=
 """``f(bound)`` returns the address of a page, and raises 0A000 for a ctid."""
 ROW_BOUND: Final = Function(0, "row_bound", (TID,), TID, _of_row, volatility="stable")
 """``f(bound)`` returns a ctid or (0,0), and raises 0A000 for any other address of a page."""
-SELF_ORDERED: Final = Function(0, "ordered", (TID,), TID, _self_ordered, volatility="stable")
-"""``f(tid)`` returns a tid that no table has just given, or raises 0A000 if it has no order."""
 
 
 @cache

@@ -108,14 +108,13 @@ def _mapped_name(view: CatalogView, mapping: UserMapping, public: str) -> str:
 
 @live_table("pg_user_mappings")
 def pg_user_mappings(context: ExecutionContext, newest: CatalogView) -> Iterator[Record]:
-    """User mappings, for everybody. A dump gets those of its snapshot, with its present rights."""
+    """User mappings, for everybody. Owners and options are of one snapshot, as in PostgreSQL."""
     catalog = context.catalog
     listed = listed_context(context).catalog.all_databases
     view = catalog_view(listed, catalog.database_id, newest.postgres)
     for mapping in view.defined(UserMapping):
         server = _server(view, mapping.server_id)
-        present = _server(newest, server.id) if catalog.snapshot.get(server.id) else server
-        is_shown = _may_read_options(catalog, mapping, present)
+        is_shown = _may_read_options(catalog, mapping, server)
         yield {
             "umid": mapping.id,
             "srvid": server.id,
