@@ -6,7 +6,7 @@ steps, such as the table column that it comes from.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from sql.binder.bound import OutputColumn
 from sql.types.base import NO_TYPMOD, SqlType
@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
 RecordShape = tuple[tuple[str, SqlType, int], ...]
 """The (name, type, typmod) of each field of an expression of type ``record``."""
+
+TID_TYPES: Final = frozenset((TID, TID.array))
 
 
 class TableRow(NamedTuple):
@@ -57,7 +59,7 @@ class PlanColumns:
     ) -> OutputColumn:
         """Make an output column with a fresh id."""
         self.next_id += 1
-        if sql_type.base is TID:
+        if sql_type.base in TID_TYPES:
             self.has_tids = True
         if table_oid:
             self.origins[self.next_id] = (table_oid, column_number)

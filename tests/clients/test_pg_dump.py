@@ -121,7 +121,7 @@ def test_a_dump_has_the_definitions_of_its_snapshot(dumped_node: SqlServer) -> N
     assert len(run("pg_dump", dsn, "--schema-only")) < len(before) * 0.8
 
 
-def test_a_snapshot_shows_a_password_by_the_owners_of_its_own_time(dumped_node: SqlServer) -> None:
+def test_a_snapshot_shows_no_password_that_postgresql_would_hide(dumped_node: SqlServer) -> None:
     dsn = new_database(dumped_node.dsn(), "mapped", MAPPING_AND_SUBSCRIPTION)
     execute(dsn, "CREATE USER MAPPING FOR PUBLIC SERVER far OPTIONS (password 'old')")
     shown = "SELECT umoptions FROM pg_user_mappings WHERE usename = 'public'"
@@ -130,7 +130,32 @@ def test_a_snapshot_shows_a_password_by_the_owners_of_its_own_time(dumped_node: 
         reader.execute("SELECT count(*) FROM pg_class")
         execute(dsn, "DROP USER MAPPING FOR PUBLIC SERVER far; ALTER SERVER far OWNER TO librarian")
         assert reader.execute(shown).fetchall() == [(None,)]
+        reader.execute("ROLLBACK")
+        execute(
+            dsn, "ALTER SERVER far OWNER TO nodedb; GRANT USAGE ON FOREIGN SERVER far TO librarian"
+        )
+        own = shown.replace("public", "librarian")
+        reader.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY; SET ROLE librarian")
+        assert reader.execute(own).fetchall() == [(["password=secret"],)]
+        execute(dsn, "REVOKE USAGE ON FOREIGN SERVER far FROM librarian")
+        assert reader.execute(own).fetchall() == [(None,)]
     execute(dsn, "DROP SERVER far CASCADE; DROP SUBSCRIPTION news")
+
+
+def test_backslashes_survive_without_standard_strings(server: str) -> None:
+    script = r"""
+        CREATE TABLE t (p text DEFAULT 'C:\new', "z\'" text CHECK ("z\'" ~ '^\d+$'))
+            PARTITION BY LIST (p);
+        CREATE TABLE part PARTITION OF t FOR VALUES IN ('C:\new', 'it''s\');
+        CREATE VIEW v AS SELECT regexp_replace('a1d', '\d', '', 'g');
+        CREATE FUNCTION f(a text = '\t') RETURNS text RETURN a || '\n';
+        INSERT INTO t VALUES (DEFAULT, '12')"""
+    original = new_database(server, "escaping", script)
+    expected = dump(original)
+    execute(server, "ALTER DATABASE escaping SET standard_conforming_strings = off")
+    escaped = run("pg_dump", original)
+    assert "SET standard_conforming_strings = off" in escaped
+    assert dump(new_database(server, "escaped", escaped)) == expected
 
 
 def test_options_of_toast_tables_are_left_out(server: str) -> None:

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 ADD = "UPDATE counter SET n = %s WHERE id = 1 AND xmin = %s::xid RETURNING xmin::text"
 READ = "SELECT n, xmin::text FROM counter WHERE id = 1"
 WAITING = "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+PAGE = "WITH page AS (SELECT ctid AS place, k FROM mail WHERE ctid > '(0,0)' ORDER BY 1 LIMIT 9)"
 ROUNDS = 30
 
 
@@ -244,11 +245,15 @@ def with_chosen_keys(node: NodeProcess) -> psycopg.Connection:
         "SELECT address FROM mail ORDER BY ctid OFFSET 1 FOR UPDATE",
         "SELECT k FROM staged ORDER BY (k, place)",
         "SELECT k FROM staged ORDER BY staged",
+        "SELECT 1 FROM staged a, staged b WHERE a > b",
+        "SELECT 1 FROM staged a, staged b WHERE ARRAY[a.place] > ARRAY[b.place]",
+        "WITH c AS MATERIALIZED (SELECT (k, place) AS r FROM staged) SELECT 1 FROM c ORDER BY r",
+        "SELECT address FROM mail ORDER BY ctid FOR UPDATE",
+        f"{PAGE} DELETE FROM mail WHERE ctid > (SELECT min(place) FROM page WHERE k = mail.k)",
         "SELECT array_agg(k ORDER BY ARRAY[place]) FROM staged",
         """SELECT 1 FROM mail WHERE ctid > (SELECT place FROM staged LIMIT 1)
             ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED""",
-        """WITH page AS (SELECT ctid AS place, k FROM mail WHERE ctid > '(0,0)' ORDER BY 1 LIMIT 9)
-            DELETE FROM mail USING page WHERE mail.k = page.k AND mail.ctid > place""",
+        f"{PAGE} DELETE FROM mail USING page WHERE mail.k = page.k AND mail.ctid > place",
         """SELECT ctid, ntile(2) OVER (ORDER BY ctid), rank() OVER (PARTITION BY k ORDER BY ctid)
             FROM mail""",
         """DO $$DECLARE r record; kept tid := '(0,0)'; BEGIN FOR r IN SELECT ctid FROM mail LOOP
@@ -279,6 +284,12 @@ def test_ctids_of_chosen_keys_still_serve_claims_pages_and_purges(node):
             connection.execute("DELETE FROM mail WHERE ctid IN (SELECT place FROM staged)").rowcount
             == 2
         )
+
+
+def test_duplicates_within_a_page_have_the_order_of_their_writes(node):
+    purge = "DELETE FROM mail WHERE ctid NOT IN (SELECT min(place) FROM page GROUP BY k)"
+    with with_chosen_keys(node) as connection:
+        assert connection.execute(f"{PAGE} {purge} RETURNING address").fetchall() == [("a",)]
 
 
 def test_stored_ctids_of_a_table_without_a_key_have_the_order_of_its_inserts(node):

@@ -47,6 +47,7 @@ from sql.binder.clauses.policies import guarded_read
 from sql.binder.clauses.sampling import bind_sample
 from sql.binder.coerce import coerce_to_boolean, coerce_to_common, common_type_of
 from sql.binder.dispatch import bind
+from sql.binder.plan_columns import TID_TYPES
 from sql.binder.scopes.bound_items import BoundItems
 from sql.binder.scopes.scope import CteEntry, Item, Scope, check_no_conflict, item_over, renamed_by
 from sql.binder.state import BindState, BoundQuery, var_of
@@ -67,7 +68,7 @@ from sql.errors import (
 )
 from sql.functions.naming.reg import is_index_name
 from sql.rewording import cannot_open, is_an_index
-from sql.types.catalog import ANY, BOOL, INT8, OID, TID, UNKNOWN, type_by_oid
+from sql.types.catalog import ANY, BOOL, INT8, OID, UNKNOWN, type_by_oid
 
 if TYPE_CHECKING:
     from collections.abc import Sequence as SequenceOf
@@ -257,7 +258,7 @@ def scan_table(
             state.collated = True
             if column.layouts and not column.dropped:
                 check_stored_rows(state.catalog, table, column)
-        elif column.type.base is TID:
+        elif column.type.base in TID_TYPES:
             state.plan_columns.has_tids = True
         if not column.hidden and not column.dropped and not 0 < width <= column.position:
             names.append(column.name)

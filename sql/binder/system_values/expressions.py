@@ -90,7 +90,8 @@ def _call(flow: ValueFlow, original: b.CallExpr) -> b.BoundExpr:
         return column
     call: b.CallExpr = flow.below(original)
     function, operator, mark = call.function, call.operator, flow.any_mark(call.args)
-    if mark is None and function.oid < FIRST_USER_ID and function.name in _ORDERING_TIDS:
+    is_order = function.name in _ORDERING_TIDS or (operator and operator.name in _ORDERS)
+    if mark is None and is_order and function.oid < FIRST_USER_ID:
         return replace(call, args=_self_ordered(flow, call.args))
     if mark is not None and operator is not None and operator.is_builtin:
         if operator.name in ("=", "<>"):

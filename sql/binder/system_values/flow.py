@@ -90,6 +90,10 @@ class ValueFlow:
         self.found = Findings(dict(known.columns))
         self.by_value: set[CtidSource] = set()
         """The ctids that a step further down has ordered by their values."""
+        self.tiled: set[CtidSource] = set()
+        """The ctids that ``ntile`` has divided."""
+        self.page_ends: set[int] = set()
+        """The ``id`` of each ``min`` and ``max`` that goes by those values."""
         self.operands: list[Mark | None] = []
         """The marks of the operands of the enclosing CASEs."""
         self.hashed: set[int] = set()

@@ -127,7 +127,8 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
         found = b.CallExpr(function, tuple(pairs), BOOL, span=call.span)
         flow.fallible.add(id(found))
         return found
-    if all(is_read) and not _has_ordered_keys(flow, mark) and not _is_end(flow, call.args):
+    has_end = any(_is_end(flow, each) for each in call.args)
+    if all(is_read) and not (has_end or _has_ordered_keys(flow, mark)):
         return flow.refusing_all(call, "comparing the rows of a page by")  # type: ignore[no-any-return]
     if not all(is_read):
         left, right = call.args
@@ -148,10 +149,12 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
     return b.CallExpr(function, args, BOOL, span=call.span)
 
 
-def _is_end(flow: ValueFlow, ctids: Sequence[b.BoundExpr]) -> bool:
-    """Tell whether one of some ctids is a single one that a query has picked to end a page."""
-    marks = map(flow.mark, ctids)
-    return any(type(each) is b.SubqueryExpr for each in ctids) or any(m and m.makers for m in marks)
+def _is_end(flow: ValueFlow, ctid: b.BoundExpr) -> bool:
+    """Tell whether a ctid is a single one that a query has picked to end a page or a tile."""
+    if type(ctid) is b.SubqueryExpr:
+        return not is_correlated(ctid.plan)
+    mark = flow.mark(ctid)
+    return mark is not None and not flow.page_ends.isdisjoint(mark.makers)
 
 
 def as_bound(flow: ValueFlow, bound: b.BoundExpr, mark: Mark, comparison: str) -> b.BoundExpr:
@@ -185,12 +188,16 @@ def extreme(
     mark = flow.mark(ctid)
     assert mark is not None
     is_shown = maker in flow.known.shown_makers
-    if not _is_ambiguous(flow, mark):
-        if is_by_value(flow, mark, whole):
-            return None
-    elif is_shown and whole is not None and name == "max":  # A later row may get a lower ctid.
-        ctid = flow.refusing(ctid, _LATEST)
+    is_of_part = whole is None or is_correlated(whole)
     ordered = _has_ordered_keys(flow, mark)
+    # Among duplicates the writes decide, even within a page.
+    may_be_end = ordered or not is_of_part or not flow.tiled.isdisjoint(mark.sources)
+    if _is_ambiguous(flow, mark):
+        if is_shown and whole is not None and name == "max":  # A later row may get a lower ctid.
+            ctid = flow.refusing(ctid, _LATEST)
+    elif may_be_end and is_by_value(flow, mark, whole):
+        flow.page_ends.add(maker)
+        return None
     aggregate = write_order.extreme(name, has_ordered_keys=ordered, is_shown=is_shown)
     return aggregate, (ctid, _rank(flow, ctid, mark))
 
@@ -207,6 +214,7 @@ def note_tiles(flow: ValueFlow, keys: Sequence[b.SortItem]) -> None:
     if keys and (mark := flow.mark(keys[0].expression)) is not None:
         shown = {source.root_id for source in flow.known.shown & mark.sources}
         flow.found.bounded_roots |= shown
+        flow.tiled |= mark.sources
 
 
 def sort_keys(
@@ -314,11 +322,9 @@ def _sort(
     lock = steps.get(b.LockPlan)
     is_claim = is_batch and lock is not None and any(each.wait == "skip" for each in lock.locks)
     is_by_writes = bool(grouped) or (is_claim and bool(mark and not _has_ordered_keys(flow, mark)))
-    # Without a limit, such a sort only chooses the order of the locks.
-    is_any_order = is_batch or (marked[0] is keys[0] and b.LimitPlan not in steps)
     keys[count:] = sort_keys(flow, keys[count:], groups, None if is_by_writes else sort.input, ties)
     if is_batch or lock is not None:  # No window can look for ties below a lock.
-        refused = (t for t in ties if t.check is write_order.UNAMBIGUOUS or not is_any_order)
+        refused = (t for t in ties if t.check is write_order.UNAMBIGUOUS or not is_batch)
         keys += [b.SortItem(flow.refusing(tie.ctid, _LOCKING)) for tie in refused]
         rows = rows if ties or distinct else _by_keys(flow, rows, keys)
         return b.SortPlan(rows, tuple(keys)), []

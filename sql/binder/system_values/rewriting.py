@@ -79,6 +79,8 @@ def _copy(flow: ValueFlow, columns: Sequence[b.OutputColumn], *inputs: Any) -> N
     for rows in filter(None, inputs):
         for column, source in zip(columns, rows.columns, strict=False):
             flow.note_column(column, flow.found.columns.get(source.id))
+            if source.id in flow.found.rows_with_tids:
+                flow.found.rows_with_tids.add(column.id)
 
 
 def _project(flow: ValueFlow, node: b.ProjectPlan) -> Any:

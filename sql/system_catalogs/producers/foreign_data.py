@@ -98,7 +98,11 @@ def _may_read_options(catalog: Catalog, mapping: UserMapping, server: ForeignSer
         return True
     is_owner = server.owner in catalog.roles_of(catalog.user_id)
     if mapping.role_id == catalog.user_id:
-        return is_owner or "U" in catalog.privileges_of(catalog.user_id, server)
+        newest = catalog.snapshot.get(server.id)  # The owner is the snapshot's, but USAGE is now.
+        is_usable = type(newest) is ForeignServer and "U" in catalog.privileges_of(
+            catalog.user_id, newest
+        )
+        return is_owner or is_usable
     return is_owner and not mapping.role_id
 
 
