@@ -249,6 +249,9 @@ def with_chosen_keys(node: NodeProcess) -> psycopg.Connection:
         "SELECT 1 FROM staged a, staged b WHERE ARRAY[a.place] > ARRAY[b.place]",
         "WITH c AS MATERIALIZED (SELECT (k, place) AS r FROM staged) SELECT 1 FROM c ORDER BY r",
         "SELECT address FROM mail ORDER BY ctid FOR UPDATE",
+        """SELECT max(place) FROM (SELECT ctid AS place FROM mail
+            WHERE ctid > (SELECT place FROM staged LIMIT 1)
+            ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED) claimed""",
         f"{PAGE} DELETE FROM mail WHERE ctid > (SELECT min(place) FROM page WHERE k = mail.k)",
         "SELECT array_agg(k ORDER BY ARRAY[place]) FROM staged",
         """SELECT 1 FROM mail WHERE ctid > (SELECT place FROM staged LIMIT 1)
@@ -290,6 +293,21 @@ def test_duplicates_within_a_page_have_the_order_of_their_writes(node):
     purge = "DELETE FROM mail WHERE ctid NOT IN (SELECT min(place) FROM page GROUP BY k)"
     with with_chosen_keys(node) as connection:
         assert connection.execute(f"{PAGE} {purge} RETURNING address").fetchall() == [("a",)]
+
+
+@pytest.mark.parametrize(
+    ("choice", "deleted"),
+    [
+        ("ctid <> (SELECT min(ctid) FROM mail)", "a"),
+        ("ctid <> (SELECT min(ctid) FROM mail WHERE ctid >= '(0,0)')", "a"),
+        ("ctid IN (SELECT ctid FROM mail ORDER BY ctid OFFSET 1)", "a"),
+        ("ctid NOT IN (SELECT ctid FROM mail ORDER BY ctid DESC LIMIT 1)", "z"),
+    ],
+)
+def test_so_do_those_within_a_range_of_pages(node, choice, deleted):
+    purge = f"DELETE FROM mail WHERE ctid >= '(0,0)' AND ctid < '(9,0)' AND {choice}"
+    with with_chosen_keys(node) as connection:
+        assert connection.execute(f"{purge} RETURNING address").fetchall() == [(deleted,)]
 
 
 def test_stored_ctids_of_a_table_without_a_key_have_the_order_of_its_inserts(node):

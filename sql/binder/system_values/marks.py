@@ -91,10 +91,10 @@ class Findings:
     shown_makers: set[int] = field(default_factory=set)
     probed: set[CtidSource] = field(default_factory=set)
     """The ctids that are compared with a value from outside the statement."""
-    bounded_roots: set[int] = field(default_factory=set)
-    """The hierarchies whose ctids are compared with such a value by order."""
+    bounded: set[CtidSource] = field(default_factory=set)
+    """The ctids that are compared with such a value by order."""
     ends: set[tuple[int, str]] = field(default_factory=set)
-    """Each of those with "<" or ">" for the side of its bound, and "sorted" if a step pages it."""
+    """Hierarchies, with "<" or ">" for a bound, and "sorted" or "claimed" for a step's order."""
     rows_with_tids: set[int] = field(default_factory=set)
     """The ids of the columns that are rows with a tid from outside the statement."""
     ranked: set[CtidSource] = field(default_factory=set)

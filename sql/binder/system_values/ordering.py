@@ -92,8 +92,11 @@ def is_by_value(flow: ValueFlow, mark: Mark, whole: b.LogicalPlan | None = None)
     """Tell whether a step orders ctids by value. ``whole`` is its input, unless it has groups."""
     if not mark.sources or not flow.by_value.isdisjoint(mark.sources):
         return True
-    paged = flow.known.bounded_roots | {source.root_id for source in flow.known.shown}
-    is_paged = any(source.root_id in paged for source in mark.sources)
+    known = flow.known
+    # Where the two orders are alike, the bound may be on another scan of the table.
+    others = known.shown | known.bounded if _has_ordered_keys(flow, mark) else known.shown
+    roots = {source.root_id for source in others}
+    is_paged = any(source in known.bounded or source.root_id in roots for source in mark.sources)
     if whole is None or not is_paged or is_correlated(whole):
         return False
     _page(flow, mark)
@@ -161,10 +164,11 @@ def as_bound(flow: ValueFlow, bound: b.BoundExpr, mark: Mark, comparison: str) -
     """Return a value from outside the statement that a ctid is compared with by order."""
     roots = {source.root_id for source in mark.sources}
     flow.found.probed |= mark.sources
-    flow.found.bounded_roots |= roots
+    flow.found.bounded |= mark.sources
     flow.found.ends.update((root, comparison[0]) for root in roots)
     ends = {end for root, end in flow.known.ends if root in roots}
-    if "sorted" in ends or ends >= {"<", ">"} or _has_ordered_keys(flow, mark):
+    is_paging = "claimed" not in ends and ("sorted" in ends or ends >= {"<", ">"})
+    if is_paging or _has_ordered_keys(flow, mark):
         return bound
     return b.CallExpr(write_order.PAGE_BOUND, (bound,), TID, span=bound.span)
 
@@ -191,7 +195,8 @@ def extreme(
     is_of_part = whole is None or is_correlated(whole)
     ordered = _has_ordered_keys(flow, mark)
     # Among duplicates the writes decide, even within a page.
-    may_be_end = ordered or not is_of_part or not flow.tiled.isdisjoint(mark.sources)
+    is_of_page = not is_of_part and (is_shown or not flow.by_value.isdisjoint(mark.sources))
+    may_be_end = ordered or is_of_page or not flow.tiled.isdisjoint(mark.sources)
     if _is_ambiguous(flow, mark):
         if is_shown and whole is not None and name == "max":  # A later row may get a lower ctid.
             ctid = flow.refusing(ctid, _LATEST)
@@ -204,7 +209,7 @@ def extreme(
 
 def _is_ambiguous(flow: ValueFlow, mark: Mark) -> bool:
     """Tell whether the order of values could be taken for that of the writes, and be unlike it."""
-    is_paged = any(source.root_id in flow.known.bounded_roots for source in mark.sources)
+    is_paged = not flow.known.bounded.isdisjoint(mark.sources)
     is_decided = not flow.by_value.isdisjoint(mark.sources)
     return not (is_paged or is_decided or _has_ordered_keys(flow, mark))
 
@@ -212,8 +217,7 @@ def _is_ambiguous(flow: ValueFlow, mark: Mark) -> bool:
 def note_tiles(flow: ValueFlow, keys: Sequence[b.SortItem]) -> None:
     """Note that ``ntile`` divides a table by these keys. The ends of its parts will be bounds."""
     if keys and (mark := flow.mark(keys[0].expression)) is not None:
-        shown = {source.root_id for source in flow.known.shown & mark.sources}
-        flow.found.bounded_roots |= shown
+        flow.found.bounded |= flow.known.shown & mark.sources
         flow.tiled |= mark.sources
 
 
@@ -321,7 +325,10 @@ def _sort(
     groups = [key.expression for key in keys[:count]]
     lock = steps.get(b.LockPlan)
     is_claim = is_batch and lock is not None and any(each.wait == "skip" for each in lock.locks)
-    is_by_writes = bool(grouped) or (is_claim and bool(mark and not _has_ordered_keys(flow, mark)))
+    is_by_writes = bool(grouped)
+    if is_claim and mark is not None and not _has_ordered_keys(flow, mark):
+        is_by_writes = True  # A queue is served in the order of its writes, so it has no pages.
+        flow.found.ends.update((source.root_id, "claimed") for source in mark.sources)
     keys[count:] = sort_keys(flow, keys[count:], groups, None if is_by_writes else sort.input, ties)
     if is_batch or lock is not None:  # No window can look for ties below a lock.
         refused = (t for t in ties if t.check is write_order.UNAMBIGUOUS or not is_batch)

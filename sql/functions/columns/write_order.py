@@ -101,7 +101,7 @@ def _of_page(bound: Tid) -> Tid:
     if not is_page(bound):
         raise _unknown_order(
             "A ctid from another statement is compared in the order of the table's key.",
-            "Compare the keys or a timestamp. To read a table in pages, add ORDER BY ctid.",
+            "Compare the keys. To read a table in pages, use ORDER BY ctid without SKIP LOCKED.",
         )
     return bound
 
