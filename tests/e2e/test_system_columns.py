@@ -249,10 +249,12 @@ def with_chosen_keys(node: NodeProcess) -> psycopg.Connection:
         "SELECT 1 FROM staged a, staged b WHERE ARRAY[a.place] > ARRAY[b.place]",
         "WITH c AS MATERIALIZED (SELECT (k, place) AS r FROM staged) SELECT 1 FROM c ORDER BY r",
         "SELECT address FROM mail ORDER BY ctid FOR UPDATE",
+        "SELECT DISTINCT ON (ctid) address FROM mail ORDER BY ctid LIMIT 1",
+        """SELECT max(next) FROM staged, LATERAL
+            (SELECT ctid AS next FROM mail WHERE ctid > place ORDER BY ctid LIMIT 1) later""",
         """SELECT max(place) FROM (SELECT ctid AS place FROM mail
             WHERE ctid > (SELECT place FROM staged LIMIT 1)
             ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED) claimed""",
-        f"{PAGE} DELETE FROM mail WHERE ctid > (SELECT min(place) FROM page WHERE k = mail.k)",
         "SELECT array_agg(k ORDER BY ARRAY[place]) FROM staged",
         """SELECT 1 FROM mail WHERE ctid > (SELECT place FROM staged LIMIT 1)
             ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED""",
@@ -289,8 +291,16 @@ def test_ctids_of_chosen_keys_still_serve_claims_pages_and_purges(node):
         )
 
 
-def test_duplicates_within_a_page_have_the_order_of_their_writes(node):
-    purge = "DELETE FROM mail WHERE ctid NOT IN (SELECT min(place) FROM page GROUP BY k)"
+@pytest.mark.parametrize(
+    "choice",
+    [
+        "ctid NOT IN (SELECT min(place) FROM page GROUP BY k)",
+        "ctid > (SELECT min(place) FROM page WHERE k = mail.k)",
+        "ctid IN (SELECT place FROM page WHERE place > (SELECT min(ctid) FROM mail))",
+    ],
+)
+def test_duplicates_within_a_page_have_the_order_of_their_writes(node, choice):
+    purge = f"DELETE FROM mail WHERE {choice}"
     with with_chosen_keys(node) as connection:
         assert connection.execute(f"{PAGE} {purge} RETURNING address").fetchall() == [("a",)]
 

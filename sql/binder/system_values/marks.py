@@ -94,7 +94,7 @@ class Findings:
     bounded: set[CtidSource] = field(default_factory=set)
     """The ctids that are compared with such a value by order."""
     ends: set[tuple[int, str]] = field(default_factory=set)
-    """Hierarchies, with "<" or ">" for a bound, and "sorted" or "claimed" for a step's order."""
+    """Hierarchies, with "<" or ">" for a bound, and "sorted" if a step pages through them."""
     rows_with_tids: set[int] = field(default_factory=set)
     """The ids of the columns that are rows with a tid from outside the statement."""
     ranked: set[CtidSource] = field(default_factory=set)

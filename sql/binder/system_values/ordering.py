@@ -8,6 +8,9 @@ through a table: they sort all of it, and hand out ctids that come back as bound
 Where the client chooses the keys, the two orders have nothing in common. A statement that hands out
 such ctids in some order then has to show that it pages, by a bound or by ``ntile``. So has one that
 takes a ctid as a bound, by sorting or by a second bound.
+
+The orders never meet: ctids that a step has put into the order of writes are compared in that
+order, and take no ctid as a bound.
 """
 
 from __future__ import annotations
@@ -122,7 +125,8 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
     mark = flow.any_mark(call.args)
     assert mark is not None
     is_read = [each is not None and bool(each.sources) for each in marks]
-    if all(is_read) and not is_by_value(flow, mark):
+    is_ranked = not flow.found.ranked.isdisjoint(mark.sources)
+    if all(is_read) and (is_ranked or not is_by_value(flow, mark)):
         pairs = (each for ctid in call.args for each in (ctid, _rechecked_rank(flow, ctid, mark)))
         function = write_order.comparison(
             comparison, has_ordered_keys=_has_ordered_keys(flow, mark)
@@ -167,8 +171,8 @@ def as_bound(flow: ValueFlow, bound: b.BoundExpr, mark: Mark, comparison: str) -
     flow.found.bounded |= mark.sources
     flow.found.ends.update((root, comparison[0]) for root in roots)
     ends = {end for root, end in flow.known.ends if root in roots}
-    is_paging = "claimed" not in ends and ("sorted" in ends or ends >= {"<", ">"})
-    if is_paging or _has_ordered_keys(flow, mark):
+    is_paging = "sorted" in ends or ends >= {"<", ">"} or _has_ordered_keys(flow, mark)
+    if is_paging and flow.known.ranked.isdisjoint(mark.sources):
         return bound
     return b.CallExpr(write_order.PAGE_BOUND, (bound,), TID, span=bound.span)
 
@@ -325,10 +329,11 @@ def _sort(
     groups = [key.expression for key in keys[:count]]
     lock = steps.get(b.LockPlan)
     is_claim = is_batch and lock is not None and any(each.wait == "skip" for each in lock.locks)
-    is_by_writes = bool(grouped)
-    if is_claim and mark is not None and not _has_ordered_keys(flow, mark):
-        is_by_writes = True  # A queue is served in the order of its writes, so it has no pages.
-        flow.found.ends.update((source.root_id, "claimed") for source in mark.sources)
+    is_by_writes = bool(grouped) or (is_claim and bool(mark and not _has_ordered_keys(flow, mark)))
+    if b.LimitPlan in steps:  # The keys of DISTINCT ON keep the order of values.
+        for each in groups:
+            if (its := flow.mark(each)) and not (its.sources and _has_ordered_keys(flow, its)):
+                keys.append(b.SortItem(flow.refusing(each, _ORDERING)))
     keys[count:] = sort_keys(flow, keys[count:], groups, None if is_by_writes else sort.input, ties)
     if is_batch or lock is not None:  # No window can look for ties below a lock.
         refused = (t for t in ties if t.check is write_order.UNAMBIGUOUS or not is_batch)

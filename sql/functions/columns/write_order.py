@@ -101,7 +101,7 @@ def _of_page(bound: Tid) -> Tid:
     if not is_page(bound):
         raise _unknown_order(
             "A ctid from another statement is compared in the order of the table's key.",
-            "Compare the keys. To read a table in pages, use ORDER BY ctid without SKIP LOCKED.",
+            "Compare the keys, or read the table in pages by a plain query with ORDER BY ctid.",
         )
     return bound
 
