@@ -259,6 +259,10 @@ def with_chosen_keys(node: NodeProcess) -> psycopg.Connection:
         """SELECT 1 FROM mail WHERE ctid > (SELECT place FROM staged LIMIT 1)
             ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED""",
         f"{PAGE} DELETE FROM mail USING page WHERE mail.k = page.k AND mail.ctid > place",
+        f"""{PAGE} DELETE FROM mail
+            WHERE ctid <> (SELECT place FROM page WHERE k = mail.k ORDER BY place LIMIT 1)""",
+        f"""{PAGE} SELECT ctid FROM mail WHERE ctid > (SELECT min(place) FROM page)
+            OR ctid > (SELECT min(ctid) FROM mail other WHERE other.k = mail.k)""",
         """SELECT ctid, ntile(2) OVER (ORDER BY ctid), rank() OVER (PARTITION BY k ORDER BY ctid)
             FROM mail""",
         """DO $$DECLARE r record; kept tid := '(0,0)'; BEGIN FOR r IN SELECT ctid FROM mail LOOP
@@ -281,7 +285,13 @@ def test_ctids_of_chosen_keys_still_serve_claims_pages_and_purges(node):
         )
         bound, first = one(connection, page, "(0,0)")
         assert {first, one(connection, page, bound)[1]} == {"a", "z"}
+        assert one(connection, page.replace("ctid::text, ", ""), "(0,0)") == (first,)
         assert one(connection, f"{page} FOR UPDATE", bound) == one(connection, page, bound)
+        up_to = """SELECT ctid::text, address FROM mail WHERE ctid > %(last)s::tid AND ctid <= (
+            SELECT max(ctid) FROM (SELECT ctid FROM mail WHERE ctid > %(last)s::tid
+                ORDER BY ctid LIMIT 1) page)"""
+        assert connection.execute(up_to, {"last": "(0,0)"}).fetchall() == [(bound, first)]
+        assert len(connection.execute(up_to, {"last": bound}).fetchall()) == 1
         by_row = page.replace("ctid > %s::tid", "(k, ctid) > (1, %s::tid)").replace("BY", "BY k,")
         assert one(connection, by_row, "(0,0)") == (bound, first)
         assert one(connection, by_row, bound) == one(connection, page, bound)
@@ -296,6 +306,7 @@ def test_ctids_of_chosen_keys_still_serve_claims_pages_and_purges(node):
     [
         "ctid NOT IN (SELECT min(place) FROM page GROUP BY k)",
         "ctid > (SELECT min(place) FROM page WHERE k = mail.k)",
+        "ctid IN (SELECT ctid FROM mail WHERE ctid >= '(0,0)' ORDER BY ctid OFFSET 1)",
         "ctid IN (SELECT place FROM page WHERE place > (SELECT min(ctid) FROM mail))",
     ],
 )
@@ -318,6 +329,18 @@ def test_so_do_those_within_a_range_of_pages(node, choice, deleted):
     purge = f"DELETE FROM mail WHERE ctid >= '(0,0)' AND ctid < '(9,0)' AND {choice}"
     with with_chosen_keys(node) as connection:
         assert connection.execute(f"{purge} RETURNING address").fetchall() == [(deleted,)]
+
+
+@pytest.mark.parametrize("key", ["", "id serial PRIMARY KEY,"])
+def test_a_purge_takes_the_rows_that_the_same_query_has_archived(node, key):
+    oldest = "FROM entry ORDER BY ctid LIMIT 2"
+    with node.connect() as connection:
+        connection.execute(f"CREATE TEMP TABLE entry ({key} n int)")
+        connection.execute("INSERT INTO entry (n) VALUES (1), (2), (3)")
+        connection.execute("UPDATE entry SET n = n WHERE n = 1")
+        assert connection.execute(f"SELECT n {oldest}").fetchall() == [(2,), (3,)]
+        connection.execute(f"DELETE FROM entry WHERE ctid IN (SELECT ctid {oldest})")
+        assert connection.execute("SELECT n FROM entry").fetchall() == [(1,)]
 
 
 def test_stored_ctids_of_a_table_without_a_key_have_the_order_of_its_inserts(node):
@@ -586,7 +609,7 @@ def test_a_ctid_that_the_last_release_gave_is_refused(
 ) -> None:
     make_counter(node)
     with pytest.raises(psycopg.errors.NumericValueOutOfRange, match="not a ctid of this release"):
-        query(node, f"SELECT id FROM counter WHERE ctid {comparison} '{ctid}' ORDER BY ctid")
+        query(node, f"SELECT ctid FROM counter WHERE ctid {comparison} '{ctid}' ORDER BY ctid")
 
 
 def test_a_snapshot_lists_whose_rows_it_does_not_see(node: NodeProcess) -> None:

@@ -29,10 +29,10 @@ from sql.functions.columns import write_order
 from sql.types.catalog import BOOL, BYTEA, TID
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from sql.binder.system_values.flow import ValueFlow
-    from sql.binder.system_values.marks import Mark
+    from sql.binder.system_values.marks import CtidSource, Mark
     from sql.catalog.descriptor import Table
     from sql.functions.registry import Function
 
@@ -96,14 +96,18 @@ def is_by_value(flow: ValueFlow, mark: Mark, whole: b.LogicalPlan | None = None)
     if not mark.sources or not flow.by_value.isdisjoint(mark.sources):
         return True
     known = flow.known
+    # A bounded scan has one order whatever its statement returns, so that all pages of a sweep fit.
     # Where the two orders are alike, the bound may be on another scan of the table.
     others = known.shown | known.bounded if _has_ordered_keys(flow, mark) else known.shown
-    roots = {source.root_id for source in others}
-    is_paged = any(source in known.bounded or source.root_id in roots for source in mark.sources)
+    is_paged = bool(known.bounded & mark.sources or _roots(others) & _roots(mark.sources))
     if whole is None or not is_paged or is_correlated(whole):
         return False
     _page(flow, mark)
     return True
+
+
+def _roots(sources: Iterable[CtidSource]) -> set[int]:
+    return {source.root_id for source in sources}
 
 
 def _page(flow: ValueFlow, mark: Mark) -> None:
@@ -134,8 +138,9 @@ def compared(flow: ValueFlow, call: b.CallExpr, comparison: str) -> b.BoundExpr:
         found = b.CallExpr(function, tuple(pairs), BOOL, span=call.span)
         flow.fallible.add(id(found))
         return found
-    has_end = any(_is_end(flow, each) for each in call.args)
-    if all(is_read) and not (has_end or _has_ordered_keys(flow, mark)):
+    is_of_page = _has_ordered_keys(flow, mark) or any(_is_end(flow, each) for each in call.args)
+    is_mixed = not _roots(flow.known.ranked).isdisjoint(_roots(mark.sources))
+    if all(is_read) and (is_mixed or not is_of_page):
         return flow.refusing_all(call, "comparing the rows of a page by")  # type: ignore[no-any-return]
     if not all(is_read):
         left, right = call.args
@@ -166,7 +171,7 @@ def _is_end(flow: ValueFlow, ctid: b.BoundExpr) -> bool:
 
 def as_bound(flow: ValueFlow, bound: b.BoundExpr, mark: Mark, comparison: str) -> b.BoundExpr:
     """Return a value from outside the statement that a ctid is compared with by order."""
-    roots = {source.root_id for source in mark.sources}
+    roots = _roots(mark.sources)
     flow.found.probed |= mark.sources
     flow.found.bounded |= mark.sources
     flow.found.ends.update((root, comparison[0]) for root in roots)
@@ -234,10 +239,11 @@ def sort_keys(
 ) -> tuple[b.SortItem, ...]:
     """Rewrite the keys that sort the rows within groups, and add to the ``ties`` to look for."""
     done: list[b.SortItem] = []
+    is_of_part = whole is None or is_correlated(whole)
     for key in keys:
         value, mark = key.expression, flow.mark(key.expression)
         is_ambiguous = mark is not None and (
-            not _has_ordered_keys(flow, mark) if groups else _is_ambiguous(flow, mark)
+            not _has_ordered_keys(flow, mark) if is_of_part else _is_ambiguous(flow, mark)
         )
         if mark is None:
             done.append(replace(key, expression=self_ordered(flow, value)))
@@ -323,17 +329,16 @@ def _sort(
     count = sum(getattr(key.expression, "id", 0) in grouped for key in keys)
     is_batch = not grouped and _is_batch(flow, sort, steps.get(b.LimitPlan), marked[0])
     mark = flow.mark(marked[0].expression)
-    if is_batch and mark is not None and _has_ordered_keys(flow, mark):
-        flow.by_value |= mark.sources  # The index then has the order.
     ties: list[Tie] = []
     groups = [key.expression for key in keys[:count]]
     lock = steps.get(b.LockPlan)
     is_claim = is_batch and lock is not None and any(each.wait == "skip" for each in lock.locks)
     is_by_writes = bool(grouped) or (is_claim and bool(mark and not _has_ordered_keys(flow, mark)))
-    if b.LimitPlan in steps:  # The keys of DISTINCT ON keep the order of values.
-        for each in groups:
-            if (its := flow.mark(each)) and not (its.sources and _has_ordered_keys(flow, its)):
-                keys.append(b.SortItem(flow.refusing(each, _ORDERING)))
+    if (limit := steps.get(b.LimitPlan)) is not None and limit.limit is None:
+        is_by_writes = True  # "All but the first" is no page.
+    if limit is not None:  # The keys of DISTINCT ON keep the order of values.
+        unordered = (each for each in groups if _is_out_of_order(flow, each))
+        keys += [b.SortItem(flow.refusing(each, _ORDERING)) for each in unordered]
     keys[count:] = sort_keys(flow, keys[count:], groups, None if is_by_writes else sort.input, ties)
     if is_batch or lock is not None:  # No window can look for ties below a lock.
         refused = (t for t in ties if t.check is write_order.UNAMBIGUOUS or not is_batch)
@@ -344,6 +349,11 @@ def _sort(
         rows = _by_keys(flow, rows, keys)
     rows, checks = _flagged(flow, rows, ties)
     return b.SortPlan(rows, tuple(keys)), checks
+
+
+def _is_out_of_order(flow: ValueFlow, value: b.BoundExpr) -> bool:
+    mark = flow.mark(value)
+    return mark is not None and not (mark.sources and _has_ordered_keys(flow, mark))
 
 
 def _is_batch(
