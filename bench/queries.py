@@ -62,9 +62,8 @@ def fill(connection: psycopg.Connection[Any]) -> None:
 
 
 def cpu_ns(process_id: int) -> int:
-    """Return the time that a process's threads have run."""
-    tasks = Path(f"/proc/{process_id}/task").iterdir()
-    return sum(int((task / "schedstat").read_text().split()[0]) for task in tasks)
+    """Return the time that a process's threads have run, also those that have ended."""
+    return time.clock_gettime_ns(~process_id << 3 | 2)  # What Linux's clock_getcpuclockid gives.
 
 
 def measure(
