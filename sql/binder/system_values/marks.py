@@ -96,7 +96,7 @@ class Findings:
     ends: set[tuple[int, str]] = field(default_factory=set)
     """Hierarchies, with "<" or ">" for a bound, and "sorted" if a step pages through them."""
     rows_with_tids: set[int] = field(default_factory=set)
-    """The ids of the columns that are rows with a tid from outside the statement."""
+    """The ids of the columns that hold a tid from outside the statement, perhaps within a row."""
     ranked: set[CtidSource] = field(default_factory=set)
     """The ctids that are put into the order of their writes."""
     sought: set[CtidSource] = field(default_factory=set)

@@ -9,8 +9,8 @@ Where the client chooses the keys, the two orders have nothing in common. A stat
 such ctids in some order then has to show that it pages, by a bound or by ``ntile``. So has one that
 takes a ctid as a bound, by sorting or by a second bound.
 
-The orders never meet: ctids that a step has put into the order of writes are compared in that
-order, and take no ctid as a bound.
+Ctids that a step has put into the order of writes are compared in that order, and take no ctid as a
+bound. Two statements may still get different orders.
 """
 
 from __future__ import annotations
