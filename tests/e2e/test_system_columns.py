@@ -391,6 +391,16 @@ def test_no_table_is_made_with_the_name_of_a_system_column(node, script):
         query(node, script)
 
 
+def test_a_column_with_the_name_of_a_system_column_can_be_renamed(node):
+    make_counter(node)
+    with node.connect() as connection, connection.transaction(force_rollback=True):
+        connection.execute("CREATE MATERIALIZED VIEW box AS SELECT 7 AS xmin")
+        connection.execute("ALTER TABLE box RENAME xmin TO west")
+        assert one(connection, "SELECT west FROM box") == (7,)
+        with pytest.raises(psycopg.errors.FeatureNotSupported):
+            connection.execute("ALTER TABLE counter RENAME xmin TO west")
+
+
 def test_duplicates_of_one_commit_have_no_order_unless_their_key_has(node: NodeProcess) -> None:
     purge = "DELETE FROM {0} a USING {0} b WHERE a.v = b.v AND a.ctid < b.ctid RETURNING a.n"
     with node.connect() as connection:

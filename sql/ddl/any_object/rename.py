@@ -241,7 +241,8 @@ async def _holders(tree: InheritanceTree, statement: Rename) -> list[int]:
             part = next((c for c in table.checks if c.name == name and not c.no_inherit), None)
         return None if part is None else part.inherited
 
-    if kind == "column" and name in SYSTEM_COLUMNS:
+    # A materialized view, or a table that an earlier release made, may have such a column itself.
+    if kind == "column" and name in SYSTEM_COLUMNS and name not in root.column_by_name:
         raise FeatureNotSupported(f'cannot rename system column "{name}"')
     if inherited(root) is None:
         return [root.id]
