@@ -197,6 +197,29 @@ def test_a_ctid_from_before_rows_were_copied_fails(cluster, change):
         assert connection.execute("DELETE FROM t WHERE ctid IN (TABLE kept)").rowcount == 0
 
 
+@pytest.mark.parametrize("change", ["move", "hash"])
+def test_copied_rows_have_the_order_of_their_inserts_or_none(cluster, change):
+    script = "CREATE TABLE t (n int); CREATE TABLE keyed (n int PRIMARY KEY)"
+    new_database(cluster, name := f"ordered_after_{change}", script)
+    page = "SELECT ctid::text, n FROM t WHERE ctid > %s::tid ORDER BY t.ctid"
+    with cluster.nodes[1].connect(dbname=name) as connection:
+        for n in (9, 5, 7, 3, 8):
+            connection.execute(f"INSERT INTO t VALUES ({n}); INSERT INTO keyed VALUES ({n})")
+        bound = connection.execute(page, ("(0,0)",)).fetchone()[0]
+        connection.execute("DELETE FROM t WHERE n = 9")
+        assert [n for _, n in connection.execute(page, (bound,))] == [5, 7, 3, 8]
+        if change == "move":
+            move_homes(cluster.nodes[0], name)
+        else:
+            for table in ("t", "keyed"):
+                connection.execute(f"ALTER TABLE {table} SET (distribution = 'hash')")
+        connection.execute("INSERT INTO t VALUES (1)")
+        assert [n for _, n in connection.execute(page, ("(0,0)",))] == [5, 7, 3, 8, 1]
+        for text in (page % f"'{bound}'", "SELECT n FROM keyed ORDER BY ctid"):
+            with pytest.raises(psycopg.errors.FeatureNotSupported, match="is not known"):
+                connection.execute(text)
+
+
 def test_a_copy_of_a_template_has_homes_of_its_own(cluster):
     new_database(cluster, "model", TENANTS)
     query(cluster.nodes[1], "CREATE DATABASE copied TEMPLATE model")

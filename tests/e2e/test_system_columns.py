@@ -1,4 +1,7 @@
-"""xmin between sessions and over a restart; ctid where its key is served."""
+"""xmin between sessions and over a restart; ctid where its key is served.
+
+``test_ctid_order`` has the order of ctids.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,6 @@ if TYPE_CHECKING:
 ADD = "UPDATE counter SET n = %s WHERE id = 1 AND xmin = %s::xid RETURNING xmin::text"
 READ = "SELECT n, xmin::text FROM counter WHERE id = 1"
 WAITING = "SELECT 1 FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
-PAGE = "WITH page AS (SELECT ctid AS place, k FROM mail WHERE ctid > '(0,0)' ORDER BY 1 LIMIT 9)"
 ROUNDS = 30
 
 
@@ -197,160 +199,6 @@ def test_a_claim_by_ctid_reads_only_its_rows(node: NodeProcess, condition: str) 
         assert "Seq Scan" not in str(plan)
 
 
-def test_the_last_rows_by_ctid_are_right_or_refused(node: NodeProcess) -> None:
-    last = "SELECT {} FROM chosen ORDER BY ctid DESC LIMIT 1"
-    with node.connect() as connection:
-        connection.execute("CREATE TABLE chosen (id int PRIMARY KEY)")
-        for key in (2, 1):
-            connection.execute("INSERT INTO chosen VALUES (%s)", (key,))
-        assert one(connection, last.format("id")) == (1,)
-        check_refused(connection, last.format("id, ctid"))
-
-
-def with_chosen_keys(node: NodeProcess) -> psycopg.Connection:
-    """Two duplicates, whose keys are in the opposite order of their writes."""
-    connection = node.connect()
-    connection.execute("CREATE TEMP TABLE mail (address text PRIMARY KEY, k int)")
-    for address in "za":
-        connection.execute("INSERT INTO mail VALUES (%s, 1)", (address,))
-    connection.execute("CREATE TEMP TABLE staged AS SELECT ctid AS place, k FROM mail")
-    return connection
-
-
-@pytest.mark.parametrize(
-    "statement",
-    [
-        "SELECT address, ctid FROM mail ORDER BY ctid LIMIT 1",
-        "SELECT ctid, k FROM mail ORDER BY k, ctid",
-        "SELECT ctid, row_number() OVER (ORDER BY ctid) FROM mail",
-        "SELECT array_agg(ctid ORDER BY ctid) FROM mail",
-        "SELECT min(ctid) FROM mail",
-        "SELECT max(ctid) FROM mail WHERE address = 'z'",
-        "DELETE FROM mail WHERE ctid NOT IN (SELECT min(place) FROM staged GROUP BY k)",
-        "SELECT DISTINCT ON (k) place FROM staged ORDER BY k, place",
-        "SELECT rank() OVER (PARTITION BY k ORDER BY place) FROM staged",
-        "SELECT array_agg(k ORDER BY place) FROM staged",
-        "SELECT 1 FROM staged a, staged b WHERE a.place < b.place",
-        "SELECT 1 FROM staged a, staged b WHERE (a.k, a.place) < (b.k, b.place)",
-        "SELECT greatest(a.place, b.place) FROM staged a, staged b",
-        "SELECT 1 FROM staged WHERE place > ANY (ARRAY(SELECT place FROM staged))",
-        "SELECT percentile_disc(0) WITHIN GROUP (ORDER BY place) FROM staged",
-        "SELECT array_agg(DISTINCT place ORDER BY place) FROM staged",
-        "DELETE FROM mail USING staged WHERE mail.k = staged.k AND mail.ctid > place",
-        "DELETE FROM mail WHERE (SELECT place FROM staged LIMIT 1) > ctid",
-        "SELECT 1 FROM mail WHERE (k, ctid) > (1, (SELECT place FROM staged LIMIT 1))",
-        "SELECT 1 FROM mail WHERE (ctid, k) < ('(100,0)', 0)",
-        "SELECT ctid FROM mail ORDER BY ctid LIMIT 1 FOR UPDATE",
-        "SELECT address FROM mail ORDER BY k, ctid FOR UPDATE",
-        "SELECT address FROM mail ORDER BY ctid OFFSET 1 FOR UPDATE",
-        "SELECT k FROM staged ORDER BY (k, place)",
-        "SELECT k FROM staged ORDER BY staged",
-        "SELECT 1 FROM staged a, staged b WHERE a > b",
-        "SELECT 1 FROM staged a, staged b WHERE ARRAY[a.place] > ARRAY[b.place]",
-        "WITH c AS MATERIALIZED (SELECT (k, place) AS r FROM staged) SELECT 1 FROM c ORDER BY r",
-        "SELECT address FROM mail ORDER BY ctid FOR UPDATE",
-        "SELECT DISTINCT ON (ctid) address FROM mail ORDER BY ctid LIMIT 1",
-        """SELECT max(next) FROM staged, LATERAL
-            (SELECT ctid AS next FROM mail WHERE ctid > place ORDER BY ctid LIMIT 1) later""",
-        """SELECT max(place) FROM (SELECT ctid AS place FROM mail
-            WHERE ctid > (SELECT place FROM staged LIMIT 1)
-            ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED) claimed""",
-        "SELECT array_agg(k ORDER BY ARRAY[place]) FROM staged",
-        """SELECT 1 FROM mail WHERE ctid > (SELECT place FROM staged LIMIT 1)
-            ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED""",
-        f"{PAGE} DELETE FROM mail USING page WHERE mail.k = page.k AND mail.ctid > place",
-        f"""{PAGE} DELETE FROM mail
-            WHERE ctid <> (SELECT place FROM page WHERE k = mail.k ORDER BY place LIMIT 1)""",
-        f"""{PAGE} SELECT ctid FROM mail WHERE ctid > (SELECT min(place) FROM page)
-            OR ctid > (SELECT min(ctid) FROM mail other WHERE other.k = mail.k)""",
-        """SELECT ctid, ntile(2) OVER (ORDER BY ctid), rank() OVER (PARTITION BY k ORDER BY ctid)
-            FROM mail""",
-        """DO $$DECLARE r record; kept tid := '(0,0)'; BEGIN FOR r IN SELECT ctid FROM mail LOOP
-            IF r.ctid > kept THEN kept := r.ctid; END IF; END LOOP; END$$""",
-    ],
-)
-def test_ctids_that_leave_their_statement_do_not_pass_for_the_order_of_writes(node, statement):
-    with with_chosen_keys(node) as connection:
-        check_refused(connection, statement)
-
-
-def test_ctids_of_chosen_keys_still_serve_claims_pages_and_purges(node):
-    with with_chosen_keys(node) as connection:
-        claim = "SELECT address, ctid FROM mail ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED"
-        assert one(connection, claim)[0] == "z"
-        last = "SELECT address, ctid FROM mail WHERE ctid = (SELECT max(ctid) FROM mail)"
-        assert one(connection, last)[0] == "a"
-        page = (
-            "SELECT ctid::text, address FROM mail WHERE ctid > %s::tid ORDER BY mail.ctid LIMIT 1"
-        )
-        bound, first = one(connection, page, "(0,0)")
-        assert {first, one(connection, page, bound)[1]} == {"a", "z"}
-        assert one(connection, page.replace("ctid::text, ", ""), "(0,0)") == (first,)
-        assert one(connection, f"{page} FOR UPDATE", bound) == one(connection, page, bound)
-        up_to = """SELECT ctid::text, address FROM mail WHERE ctid > %(last)s::tid AND ctid <= (
-            SELECT max(ctid) FROM (SELECT ctid FROM mail WHERE ctid > %(last)s::tid
-                ORDER BY ctid LIMIT 1) page)"""
-        assert connection.execute(up_to, {"last": "(0,0)"}).fetchall() == [(bound, first)]
-        assert len(connection.execute(up_to, {"last": bound}).fetchall()) == 1
-        by_row = page.replace("ctid > %s::tid", "(k, ctid) > (1, %s::tid)").replace("BY", "BY k,")
-        assert one(connection, by_row, "(0,0)") == (bound, first)
-        assert one(connection, by_row, bound) == one(connection, page, bound)
-        assert (
-            connection.execute("DELETE FROM mail WHERE ctid IN (SELECT place FROM staged)").rowcount
-            == 2
-        )
-
-
-@pytest.mark.parametrize(
-    "choice",
-    [
-        "ctid NOT IN (SELECT min(place) FROM page GROUP BY k)",
-        "ctid > (SELECT min(place) FROM page WHERE k = mail.k)",
-        "ctid IN (SELECT ctid FROM mail WHERE ctid >= '(0,0)' ORDER BY ctid OFFSET 1)",
-        "ctid IN (SELECT place FROM page WHERE place > (SELECT min(ctid) FROM mail))",
-    ],
-)
-def test_duplicates_within_a_page_have_the_order_of_their_writes(node, choice):
-    purge = f"DELETE FROM mail WHERE {choice}"
-    with with_chosen_keys(node) as connection:
-        assert connection.execute(f"{PAGE} {purge} RETURNING address").fetchall() == [("a",)]
-
-
-@pytest.mark.parametrize(
-    ("choice", "deleted"),
-    [
-        ("ctid <> (SELECT min(ctid) FROM mail)", "a"),
-        ("ctid <> (SELECT min(ctid) FROM mail WHERE ctid >= '(0,0)')", "a"),
-        ("ctid IN (SELECT ctid FROM mail ORDER BY ctid OFFSET 1)", "a"),
-        ("ctid NOT IN (SELECT ctid FROM mail ORDER BY ctid DESC LIMIT 1)", "z"),
-    ],
-)
-def test_so_do_those_within_a_range_of_pages(node, choice, deleted):
-    purge = f"DELETE FROM mail WHERE ctid >= '(0,0)' AND ctid < '(9,0)' AND {choice}"
-    with with_chosen_keys(node) as connection:
-        assert connection.execute(f"{purge} RETURNING address").fetchall() == [(deleted,)]
-
-
-@pytest.mark.parametrize("key", ["", "id serial PRIMARY KEY,"])
-def test_a_purge_takes_the_rows_that_the_same_query_has_archived(node, key):
-    oldest = "FROM entry ORDER BY ctid LIMIT 2"
-    with node.connect() as connection:
-        connection.execute(f"CREATE TEMP TABLE entry ({key} n int)")
-        connection.execute("INSERT INTO entry (n) VALUES (1), (2), (3)")
-        connection.execute("UPDATE entry SET n = n WHERE n = 1")
-        assert connection.execute(f"SELECT n {oldest}").fetchall() == [(2,), (3,)]
-        connection.execute(f"DELETE FROM entry WHERE ctid IN (SELECT ctid {oldest})")
-        assert connection.execute("SELECT n FROM entry").fetchall() == [(1,)]
-
-
-def test_stored_ctids_of_a_table_without_a_key_have_the_order_of_its_inserts(node):
-    with node.connect() as connection:
-        connection.execute("CREATE TEMP TABLE note AS VALUES ('z'), ('a'), ('m')")
-        connection.execute("CREATE TEMP TABLE staged AS SELECT ctid AS place FROM note")
-        first = "SELECT column1 FROM note WHERE ctid = (SELECT min(place) FROM staged)"
-        assert one(connection, first) == ("z",)
-
-
 @pytest.mark.parametrize(
     "statement",
     [
@@ -399,17 +247,6 @@ def test_a_column_with_the_name_of_a_system_column_can_be_renamed(node):
         assert one(connection, "SELECT west FROM box") == (7,)
         with pytest.raises(psycopg.errors.FeatureNotSupported):
             connection.execute("ALTER TABLE counter RENAME xmin TO west")
-
-
-def test_duplicates_of_one_commit_have_no_order_unless_their_key_has(node: NodeProcess) -> None:
-    purge = "DELETE FROM {0} a USING {0} b WHERE a.v = b.v AND a.ctid < b.ctid RETURNING a.n"
-    with node.connect() as connection:
-        connection.execute("CREATE TABLE keyed (n int PRIMARY KEY, v int)")
-        connection.execute("CREATE TABLE drawn (id serial PRIMARY KEY, n int, v int)")
-        for table in ("keyed", "drawn"):
-            connection.execute(f"INSERT INTO {table} (n, v) VALUES (2, 0), (1, 0)")
-        check_refused(connection, purge.format("keyed"))
-        assert one(connection, purge.format("drawn")) == (2,)
 
 
 def test_a_view_does_not_give_a_hidden_key_away(node: NodeProcess) -> None:
@@ -519,26 +356,6 @@ def test_xmin_outlives_a_kill_and_is_not_given_again(tmp_path: Path) -> None:
         node.kill()
 
 
-def test_pages_by_ctid_meet_each_row_once_without_a_sort(node: NodeProcess) -> None:
-    page = "SELECT ctid::text, id FROM paged WHERE ctid > %s::tid ORDER BY paged.ctid LIMIT 500"
-    with node.connect() as connection:
-        connection.execute("CREATE TABLE paged (id bigint PRIMARY KEY)")
-        connection.execute("INSERT INTO paged SELECT i * 70000 FROM generate_series(-999, 1000) i")
-        connection.execute("ANALYZE paged")
-        plan = str(connection.execute("EXPLAIN " + page % "'(0,0)'").fetchall())
-        assert "Index Cond" in plan
-        assert "Sort" not in plan
-        last, seen = "(0,0)", []
-        while rows := connection.execute(page, (last,)).fetchall():
-            last = rows[-1][0]
-            seen += [key for _, key in rows]
-        assert seen == [i * 70000 for i in range(-999, 1001)]
-        assert len(connection.execute("SELECT ctid FROM paged", binary=True).fetchall()) == 2000
-        connection.execute("INSERT INTO paged VALUES (1::bigint << 32)")
-        with pytest.raises(psycopg.errors.NumericValueOutOfRange):
-            connection.execute("SELECT ctid FROM paged", binary=True)
-
-
 @pytest.mark.parametrize("kind", KEYED_TABLES)
 def test_ranges_of_pages_give_each_row_once(node: NodeProcess, kind: str) -> None:
     members = """SELECT oid::regclass::text, pg_relation_size(oid) / 8192 FROM pg_class
@@ -565,23 +382,6 @@ def test_ranges_of_pages_give_each_row_once(node: NodeProcess, kind: str) -> Non
         later = "EXPLAIN ANALYZE SELECT n FROM t WHERE ctid >= '(1,0)' AND ctid < '(2,0)'"
         scans = [line for (line,) in connection.execute(later) if "Scan" in line]
         assert all("never executed" in line for line in scans), scans
-
-
-@pytest.mark.parametrize("kind", KEYED_TABLES)
-def test_ranges_between_ctids_give_each_row_once(node: NodeProcess, kind: str) -> None:
-    tiles = """SELECT min(ctid)::text, max(ctid)::text
-        FROM (SELECT ctid, ntile(4) OVER (ORDER BY ctid) FROM t) s GROUP BY ntile"""
-    between = "SELECT n FROM t WHERE ctid BETWEEN %s::tid AND %s::tid"
-    with node.connect() as connection:
-        connection.execute(KEYED_TABLES[kind].statements(40))
-        parts = [connection.execute(between, ends).fetchall() for ends in query(node, tiles)]
-        assert [len(part) for part in parts] == [10] * 4
-        assert sorted(n for part in parts for (n,) in part) == list(range(1, 41))
-        for ctid, n in query(node, "SELECT ctid::text, n FROM t"):
-            assert query(node, f"SELECT n FROM t WHERE ctid = '{ctid}'") == [(n,)]
-        if kind not in ("inherited", "partitioned_without_key"):
-            plan = query(node, f"EXPLAIN SELECT n FROM t WHERE ctid = '{ctid}'")
-            assert "Index Cond" in str(plan)
 
 
 def test_ranges_of_pages_give_each_row_once_through_other_queries(node: NodeProcess) -> None:

@@ -14,7 +14,8 @@ if TYPE_CHECKING:
     from nodedb.kv.group import DataGroup
 
 Version = tuple[int, int, int]
-"""A row version's ``xmin``, serial and commit timestamp. An older leader gives 0 for the last."""
+"""A row version's ``xmin``, serial and commit timestamp. An older leader gives 0 for the last.
+A tombstone has 0 for the first two."""
 _VERSION: Final = struct.Struct(">IIQ")
 _XMIN_BYTES: Final = 4
 
@@ -27,9 +28,11 @@ def version_at(group: DataGroup, key: bytes, timestamp: int) -> Version | None:
     elif HEADER.unpack_from(value)[0] > timestamp:
         group.read(key, timestamp)  # The same goes for the version.
         value = replaced_version(group.rows, group.history, key, timestamp)
-    if value is None or len(value) == HEADER_BYTES:
+    if value is None:
         return None
     committed = HEADER.unpack_from(value)[0]
+    if len(value) == HEADER_BYTES:
+        return 0, 0, committed
     return *xmin_and_serial(committed, value[HEADER_BYTES:]), committed
 
 
@@ -41,9 +44,11 @@ def version_in(answer: bytes) -> Version:
     return _VERSION.unpack(answer)
 
 
-def _answer(version: Version, request: r.ReadXmins) -> bytes:
+def _answer(version: Version, request: r.ReadXmins) -> bytes | None:
     whole = _VERSION.pack(*version)
-    return whole if request.with_timestamps else whole[:_XMIN_BYTES]
+    if request.with_timestamps:
+        return whole
+    return whole[:_XMIN_BYTES] if version[0] else None
 
 
 def answer_read(group: DataGroup, request: r.Read) -> r.Payloads:

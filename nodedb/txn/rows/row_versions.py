@@ -9,6 +9,7 @@ serials too, so that the ``ctid`` still names the row after the commit (ADR 0189
 from __future__ import annotations
 
 import struct
+from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
@@ -24,10 +25,10 @@ from nodedb.txn.buffer.write_buffer import COMMAND_MAX, COMMAND_STEP
 from nodedb.txn.encoding.table_codec import codec_of, identity_codec
 from nodedb.txn.rows.row_ids import fetch_rowids
 from nodedb.txn.rows.writes.row_locks import renewal_key
-from sql.errors import FeatureNotSupported, SqlError
+from sql.errors import FeatureNotSupported, SnapshotTooOld, SqlError
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator, Sequence
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from nodedb.storage.spill.spilling_map import SpillingMap
     from nodedb.txn.buffer.large_buffer import BufferedWrite
@@ -42,12 +43,18 @@ _STAMPED_AT_ONCE: Final = 1024
 _AHEAD_MAX: Final = 8192
 _SERIAL_STEP: Final = 0x9E3779B1
 """It is odd, so the serials of nearby commands differ in their lowest bits too."""
+_SERIAL_STEP_INVERSE: Final = pow(_SERIAL_STEP, -1, 1 << 32)
 _NO_KEY: Final = (ArithmeticError, AttributeError, LookupError, TypeError, ValueError, struct.error)
 """What codecs raise for values of the wrong type. A client can make up any tid."""
 
 
 def _own_serial(xid: int, command: int) -> int:
     return xid + command // COMMAND_STEP * _SERIAL_STEP & 0xFFFFFFFF
+
+
+def _command_of(xid: int, serial: int) -> int:
+    """Undo ``_own_serial``. That gives 0 for a version without a serial of its own."""
+    return (serial - xid) * _SERIAL_STEP_INVERSE & 0xFFFFFFFF
 
 
 def stamp_rows(transaction: Transaction) -> Iterator[None]:
@@ -119,11 +126,15 @@ class RowVersions:
             return (None, None) if payload is None else xmin_and_serial(timestamp, payload)
         if when != "read" and (renewed := self._renewal(key, when)):
             return renewed
-        return await self._committed(table, clustering, key) or (None, None)
+        version = await self._committed(table, clustering, key)
+        return version if version and version[0] else (None, None)
 
     async def _committed(self, table: Table, clustering: Values, key: bytes) -> Version | None:
         del table, clustering
         return version_at(self._store.group, key, self._store.timestamp)
+
+    async def _earlier(self, table: Table, clustering: Values, timestamp: int) -> Version | None:
+        return version_at(self._store.group, codec_of(table).rows.key(clustering), timestamp)
 
     async def read_xmins(self, rows: Iterable[tuple[Table, Sequence[Values]]]) -> None:
         """Get ready for calls of ``xmin`` on the rows with some clustering keys."""
@@ -137,15 +148,43 @@ class RowVersions:
         return self._renewal(codec_of(table).rows.key(clustering), when) is not None
 
     async def written_at(self, table: Table, clustering: Values) -> tuple[int, int]:
-        """Return the commit timestamp of the version read, and the command if it is our own.
+        """Return the commit timestamp of the version read, and its command.
 
-        The timestamp is 0 if it is not known.
+        The timestamp is 0 if it is not known. A commit keeps the commands only in serials.
         """
         key = codec_of(table).rows.key(clustering)
         if write := self._store.buffer.visible(key, self._store.before_command):
-            return TIMESTAMP_MAX, write[COMMAND]
+            return TIMESTAMP_MAX, write[COMMAND] // COMMAND_STEP
         version = await self._committed(table, clustering, key)
-        return 0 if version is None else version[2], 0
+        if version is None or not version[0]:
+            return 0, 0
+        return version[2], _command_of(version[0], version[1])
+
+    async def find_version(
+        self, table: Table, clustering: Values, has_serial: Callable[[int], bool]
+    ) -> tuple[int, int] | None:
+        """Do as ``written_at`` for the newest of a row's kept versions whose serial passes a test.
+
+        The search ends at a copy, because the rows had another order before it.
+        """
+        key, transaction = codec_of(table).rows.key(clustering), self._store.transaction
+        for write in self._store.buffer.writes_of(key) if transaction.number else ():
+            if write[PAYLOAD] and has_serial(_own_serial(transaction.xid, write[COMMAND])):
+                return TIMESTAMP_MAX, write[COMMAND] // COMMAND_STEP
+        version = await self._committed(table, clustering, key)
+        with suppress(SnapshotTooOld):
+            while version is not None and version[2]:
+                xmin, serial, timestamp = version
+                if xmin and has_serial(serial):
+                    return timestamp, _command_of(xmin, serial)
+                if timestamp <= self.copied_until(table, clustering):
+                    break
+                version = await self._earlier(table, clustering, timestamp - 1)
+        return None
+
+    def ordered_since(self, table: Table) -> int:
+        """Return the timestamp up to which a table's versions may be copies of older ones."""
+        return self._store.manager.storage_since(table.storage_id)
 
     def note_shown_ctid(self) -> None:
         """Note that a ctid leaves the statement; 0A000 if an older node could get it back."""
@@ -217,6 +256,27 @@ class RoutedRowVersions(RowVersions):
         vshard = self._routed.row_place(codec_of(table), clustering)[1]
         arrived = self._routed.router.routing.arrival_of(vshard)
         return max(arrived, super().copied_until(table, clustering))
+
+    def ordered_since(self, table: Table) -> int:
+        """Count the moves too: those of the table's home, or else all of them."""
+        routing = self._routed.router.routing
+        arrived = routing.arrival_of(table.home) if table.home else routing.last_cutover
+        return max(arrived, super().ordered_since(table))
+
+    async def find_version(
+        self, table: Table, clustering: Values, has_serial: Callable[[int], bool]
+    ) -> tuple[int, int] | None:
+        """Leave out a version that a move of other rows may have given another place."""
+        found = await super().find_version(table, clustering, has_serial)
+        is_overtaken = (
+            found and not table.home and found[0] <= self._routed.router.routing.last_cutover
+        )
+        return None if is_overtaken else found
+
+    async def _earlier(self, table: Table, clustering: Values, timestamp: int) -> Version | None:
+        place = self._routed.row_place(codec_of(table), clustering)
+        found = await self._routed.read_at_leaders([place], wants_xmins=True, earlier=timestamp)
+        return None if (answer := found[place[0]]) is None else version_in(answer)
 
     async def _committed(self, table: Table, clustering: Values, key: bytes) -> Version | None:
         routed = self._routed

@@ -6,7 +6,7 @@ with 0A000.
 
 * ``marks`` says what is known about a value, and ``flow`` carries that through a bound plan.
 * ``expressions`` is the allow-list for expressions, and ``rewriting`` that for plans.
-* ``sources`` has the calls that read the columns, and ``ordering`` the order of ctids.
+* ``sources`` has the calls that read the columns, and ``ordering`` and ``sorting`` order ctids.
 * ``refusals`` has the errors, and ``key_lookups`` lets an index serve a condition on ``ctid``.
 
 To allow a function, add its name to one of the sets in ``expressions``, and add a statement to

@@ -17,7 +17,6 @@ from sql.binder.system_values.sources import given, given_rows, is_unrenewed, re
 from sql.binder.tree import walk
 from sql.catalog.base import FIRST_USER_ID
 from sql.functions.columns import system_columns as calls
-from sql.functions.columns.write_order import ROW_BOUND
 from sql.functions.registry import Function
 from sql.types.catalog import BOOL, FLOAT8, INT4, INT8, JSON, JSONB, NUMERIC, OID, TID, XID, XID8
 
@@ -224,14 +223,12 @@ def _row_comparison(flow: ValueFlow, node: b.RowCompareExpr) -> Any:
     node = flow.below(node)
     pairs = [list(pair) for pair in zip(node.left, node.right, strict=True)]
     for pair in pairs:
-        marked = [(at, mark) for at in (0, 1) if (mark := flow.mark(pair[at])) is not None]
-        if len(marked) > 1 or not all(ordering.is_ctid(mark, pair[at]) for at, mark in marked):
+        marked = [(each, mark) for each in pair if (mark := flow.mark(each)) is not None]
+        if not all(ordering.is_ctid(mark, each) for each, mark in marked):
             return flow.refusing_all(node, "comparing rows that contain")
-        for at, mark in marked:
-            side = ordering.FLIPPED[node.comparison] if at else node.comparison
-            bound = ordering.as_bound(flow, pair[1 - at], mark, side)
-            pair[1 - at] = b.CallExpr(ROW_BOUND, (bound,), TID)
-        if not marked:
+        if marked:
+            pair[:] = ordering.compared_fields(flow, pair[0], pair[1], node.comparison)
+        else:
             pair[:] = _self_ordered(flow, pair)
     left, right = zip(*pairs, strict=True)
     return replace(node, left=left, right=right)

@@ -88,12 +88,14 @@ class ValueFlow:
         self.known = known
         """What the pass before has found."""
         self.found = Findings(dict(known.columns))
-        self.by_value: set[CtidSource] = set()
-        """The ctids that a step further down has ordered by their values."""
+        self.paged: set[CtidSource] = set()
+        """The ctids of which a sort further down has made a page or a batch."""
         self.tiled: set[CtidSource] = set()
         """The ctids that ``ntile`` has divided."""
         self.page_ends: set[int] = set()
-        """The ``id`` of each ``min`` and ``max`` that goes by those values."""
+        """The ``id`` of each ``min`` and ``max`` that ends a page or a tile."""
+        self.rank_columns: dict[int, b.OutputColumn] = {}
+        """The columns with the ranks of a sort's ctids, by the ids of the ctids' columns."""
         self.operands: list[Mark | None] = []
         """The marks of the operands of the enclosing CASEs."""
         self.hashed: set[int] = set()

@@ -3,9 +3,8 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
-from sql.ast.query import OperatorName
 from sql.binder.bound import (
     BoolExpr,
     CallExpr,
@@ -22,6 +21,7 @@ from sql.binder.state import var_of
 from sql.binder.system_values.flow import is_correlated
 from sql.binder.tree import called_function, transform, walk
 from sql.functions.columns import system_columns as calls
+from sql.functions.columns import write_order
 from sql.functions.columns.given_ctids import membership
 from sql.span import NO_SPAN
 from sql.types.catalog import BOOL, INT4, RECORD
@@ -35,8 +35,6 @@ if TYPE_CHECKING:
     from sql.catalog.catalog import Catalog
     from sql.catalog.descriptor import Table
 
-_BOUNDED: Final = {function: comparison for comparison, function in calls.BOUNDED.items()}
-
 
 def _is_address(expression: BoundExpr) -> bool:
     return type(expression) is CallExpr and expression.function is calls.ADDRESS
@@ -49,12 +47,6 @@ def _table_of(catalog: Catalog, ctid: CallExpr) -> Table:
     return table
 
 
-def ordered_key(catalog: Catalog, ctid: BoundExpr) -> BoundExpr | None:
-    """Return the key that has the order of a ``ctid``'s values, if there is one."""
-    is_ordered = type(ctid) is CallExpr and _is_address(ctid) and not _is_packed(catalog, ctid)
-    return ctid.args[1] if type(ctid) is CallExpr and is_ordered else None
-
-
 def by_keys(flow: ValueFlow, condition: BoundExpr) -> BoundExpr:
     """Return what is true for the same rows as a WHERE, and names the keys of its ctids too."""
     found: BoundExpr | None = None
@@ -62,8 +54,9 @@ def by_keys(flow: ValueFlow, condition: BoundExpr) -> BoundExpr:
         operands = tuple([by_keys(flow, each) for each in condition.operands])
         found = None if operands == condition.operands else replace(condition, operands=operands)
     elif type(condition) is CallExpr:
-        if condition.function in _BOUNDED:
-            found = _bounded(flow.state, condition, _BOUNDED[condition.function])
+        if (comparison := write_order.COMPARISONS.get(condition.function)) is not None:
+            is_bound = comparison.use != "choice"
+            found = _bounded(flow, condition, comparison.name) if is_bound else None
         elif condition.operator is not None and condition.operator.comparison == "=":
             found = _equal(flow, condition, 0) or _equal(flow, condition, 1)
     elif type(condition) is ScalarArrayExpr:
@@ -130,22 +123,19 @@ def _equal(flow: ValueFlow, condition: CallExpr, side: int) -> BoundExpr | None:
     return _all([*tests, replace(condition, args=(ctid, other if _may_repeat(other) else value))])
 
 
-def _bounded(state: BindState, condition: CallExpr, comparison: str) -> BoundExpr | None:
-    """Add what spares the scan: a test of the bound alone, and a range of an integer key."""
-    ctid, value, _ = condition.args
-    if type(ctid) is not CallExpr or len(ctid.args) < 2 or not _may_repeat(value):
+def _bounded(flow: ValueFlow, condition: CallExpr, comparison: str) -> BoundExpr | None:
+    """Add tests of the bound alone, which decide for all rows if it is the address of a page."""
+    root, ctid, rank, given, given_rank = condition.args
+    address = flow.address(ctid)
+    if type(address) is not CallExpr or address.function not in calls.forms_of(calls.ADDRESS):
         return None
-    tests: list[BoundExpr] = [CallExpr(calls.LEAVES_ROWS[comparison], (value,), BOOL)]
-    if (
-        _is_address(ctid)
-        and (key_type := calls.integer_key(_table_of(state.catalog, ctid))) is not None
-    ):
-        bound = CallExpr(calls.nearest_key(key_type), (ctid.args[0], value), key_type)
-        name = OperatorName(comparison[0] + "=")
-        tests.append(make_operator(state, name, ctid.args[1], bound, NO_SPAN))
-    # Past these tests the address of a page leaves every row, so no ctid has to be computed.
-    is_page = CallExpr(calls.ROW_ON_PAGE, (value, ctid.args[1]), BOOL)
-    return _all([*tests, BoolExpr("or", (is_page, condition), BOOL)])
+    bound = given if _may_repeat(given) else _repeatable(flow.state, given)
+    if bound is None:
+        return None
+    condition = replace(condition, args=(root, ctid, rank, bound, given_rank))
+    is_page = CallExpr(write_order.ROW_ON_PAGE, (bound, address.args[1]), BOOL)
+    leaves_rows = CallExpr(write_order.LEAVES_ROWS[comparison], (bound,), BOOL)
+    return _all([leaves_rows, BoolExpr("or", (is_page, condition), BOOL)])
 
 
 def _listed(flow: ValueFlow, condition: ScalarArrayExpr) -> BoundExpr | None:

@@ -30,7 +30,7 @@ class Mark(NamedTuple):
 
     kind: Kind
     sources: frozenset[CtidSource] = frozenset()
-    """These are empty for a ``ctid`` that an earlier statement has put into a variable."""
+    """These are empty for an ``xmin``."""
     direct: frozenset[CtidSource] = frozenset()
     """The sources that the expression reads itself, and not through a query's column."""
     makers: frozenset[int] = frozenset()
@@ -94,10 +94,10 @@ class Findings:
     bounded: set[CtidSource] = field(default_factory=set)
     """The ctids that are compared with such a value by order."""
     ends: set[tuple[int, str]] = field(default_factory=set)
-    """Hierarchies, with "<" or ">" for a bound, and "sorted" if a step pages through them."""
+    """Hierarchies, with "<" or ">" for a bound, and "sorted" if a step sorts all their rows."""
     rows_with_tids: set[int] = field(default_factory=set)
     """The ids of the columns that hold a tid from outside the statement, perhaps within a row."""
     ranked: set[CtidSource] = field(default_factory=set)
-    """The ctids that are put into the order of their writes."""
+    """The ctids that are ordered after they have left their rows, and so keep their ranks."""
     sought: set[CtidSource] = field(default_factory=set)
     """The ctids that are tested for equality with a tid from outside the statement."""

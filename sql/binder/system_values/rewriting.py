@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.binder.state import var_of
-from sql.binder.system_values import expressions, ordering
+from sql.binder.system_values import expressions, ordering, sorting
 from sql.binder.system_values.flow import PlanFacts, ValueFlow
 from sql.binder.system_values.key_lookups import by_keys
-from sql.binder.system_values.marks import Findings, merged
+from sql.binder.system_values.marks import Findings
 from sql.binder.system_values.refusals import refused_for_storing
 from sql.binder.system_values.sources import given_rows
 from sql.binder.tree import transform_children, transform_plan
@@ -142,8 +142,7 @@ def _aggregated(
     mark = flow.any_mark(args)
     is_extreme = function.name in ("min", "max") and function.oid < FIRST_USER_ID
     if mark is not None and is_extreme and ordering.is_ctid(mark, args[0]):
-        written = ordering.extreme(flow, function.name, args[0], whole, id(call))
-        function, args = written or (function, args)
+        function, args = ordering.extreme(flow, function.name, args[0], whole, id(call))
         return function, args, mark._replace(makers=mark.makers | {id(call)})
     if mark is None and is_extreme:
         return function, (ordering.self_ordered(flow, args[0]),), None
@@ -166,19 +165,17 @@ def _aggregate(flow: ValueFlow, node: b.AggregatePlan) -> Any:
     keys = [value for _, value in groups]
     _note(flow, (column for column, _ in groups), keys)
     whole = None if groups else node.input
-    ties: list[ordering.Tie] = []
+    ties: list[sorting.Tie] = []
     calls = []
     for column, call in node.aggregates:
         function, args, mark = _aggregated(flow, call, call.aggregate, whole)
         order = _visited_keys(flow, call.order_by)
         if not (call.distinct or call.aggregate.ordered_set):
             shared = () if node.grouping_sets else keys
-            order = list(ordering.sort_keys(flow, order, shared, whole, ties))
-        elif (sorted_mark := flow.any_mark(key.expression for key in order)) is not None:
-            if sorted_mark.kind != "ctid" or not ordering.is_by_value(flow, sorted_mark, whole):
-                args = tuple(flow.refusing(each, "ordering rows by") for each in args)
-                order = [flow.refusing_all(key, "ordering rows by") for key in order]
-            mark = merged((mark, sorted_mark))
+            order = list(sorting.sort_keys(flow, order, shared, whole, ties))
+        elif flow.any_mark(key.expression for key in order) is not None:
+            args = tuple(flow.refusing(each, "ordering rows by") for each in args)
+            order = [flow.refusing_all(key, "ordering rows by") for key in order]
         elif order:
             args = tuple(ordering.self_ordered(flow, each) for each in args)
             order = [
@@ -190,7 +187,7 @@ def _aggregate(flow: ValueFlow, node: b.AggregatePlan) -> Any:
         is_distinct = call.distinct and function is call.aggregate
         done = b.AggregateCall(function, args, call.type, is_distinct, tuple(order), test, direct)
         calls.append((column, done))
-    rows = ordering.without_ties(flow, rows, ties)
+    rows = sorting.without_ties(flow, rows, ties)
     return replace(node, input=rows, groups=groups, aggregates=tuple(calls))
 
 
@@ -198,11 +195,11 @@ def _window(flow: ValueFlow, node: b.WindowPlan) -> Any:
     rows = flow.visit(node.input)
     groups = tuple(map(flow.visit, node.partition_by))
     whole = None if groups else node.input
-    ties: list[ordering.Tie] = []
+    ties: list[sorting.Tie] = []
     keys = _visited_keys(flow, node.order_by)
     if not groups and all(call.function.name == "ntile" for _, call in node.calls):
-        ordering.note_tiles(flow, keys)
-    order = ordering.sort_keys(flow, keys, groups, whole, ties)
+        sorting.note_tiles(flow, keys)
+    order = sorting.sort_keys(flow, keys, groups, whole, ties)
     calls = []
     for column, call in node.calls:
         function, args, mark = _aggregated(flow, call, call.function, whole)
@@ -213,7 +210,7 @@ def _window(flow: ValueFlow, node: b.WindowPlan) -> Any:
         each and flow.refusing(flow.visit(each), "this use of")
         for each in (node.start_offset, node.end_offset)
     )
-    rows = ordering.without_ties(flow, rows, ties)
+    rows = sorting.without_ties(flow, rows, ties)
     return b.WindowPlan(rows, groups, order, node.frame, start, end, tuple(calls))
 
 
@@ -245,7 +242,7 @@ def _rule_steps(flow: ValueFlow, node: b.RulePlan) -> Any:
 
 _RULES: Final[dict[type, Callable[[ValueFlow, Any], Any]]] = {
     **expressions.RULES,
-    **dict.fromkeys((b.SortPlan, b.LimitPlan, b.LockPlan, b.DistinctPlan), ordering.sorted_rows),
+    **dict.fromkeys((b.SortPlan, b.LimitPlan, b.LockPlan, b.DistinctPlan), sorting.sorted_rows),
     **dict.fromkeys((b.InsertPlan, b.UpdatePlan, b.DeletePlan, b.MergePlan), _write),
     b.AggregatePlan: _aggregate,
     b.ConflictPlan: _write,

@@ -11,7 +11,7 @@ from sql.binder.system_values.marks import CtidSource, Mark
 from sql.binder.system_values.refusals import refused
 from sql.catalog.descriptors.policies import POLICY_ROW
 from sql.catalog.keys import has_rowid, row_identity
-from sql.functions.columns import given_ctids, shown_ctids, write_order
+from sql.functions.columns import given_ctids, shown_ctids, write_ranks
 from sql.functions.columns import system_columns as calls
 from sql.span import NO_SPAN
 from sql.types.catalog import BOOL, OID, TID
@@ -118,8 +118,8 @@ def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr
         value, address = (_guarded(flow, each, table, source) for each in (value, address))
     flow.note_address(bare := value, address)
     if scan is not None and source in known.ranked:
-        args = root_of(source), value, of_row(calls.WRITE_RANK, scan)
-        value = b.CallExpr(write_order.REMEMBERED, args, TID)
+        args = root_of(source), value, of_row(write_ranks.WRITE_RANK, scan)
+        value = b.CallExpr(write_ranks.REMEMBERED, args, TID)
     if source in known.shown:
         value = b.CallExpr(shown_ctids.SHOWN, (value,), TID)
     flow.marked(value, Mark("ctid", frozenset((source,)), frozenset((source,))))

@@ -37,15 +37,15 @@ _COPY: Final = b"c"
 _SELECT_AGAIN: Final = "Select the ctid again, or name the row by its key."
 
 
-def _members(context: ExecutionContext, root_id: int) -> tuple[list[Table], bool]:
+def members_of(context: ExecutionContext, root_id: int) -> tuple[list[Table], bool]:
     """Return the tables of a hierarchy, and whether some of their rows may be copies."""
-    if (found := context.cache.get((_members, root_id))) is None:
+    if (found := context.cache.get((members_of, root_id))) is None:
         snapshot = context.catalog.snapshot
         root = snapshot.table(root_id)
         assert root is not None
         members = list(Hierarchy(snapshot, root).members)
         found = members, any(map(row_facts(context).has_copies, members))
-        context.cache[_members, root_id] = found
+        context.cache[members_of, root_id] = found
     return cast("tuple[list[Table], bool]", found)
 
 
@@ -65,7 +65,7 @@ def _note(context: ExecutionContext, root_id: int, ctid: Tid, side: bytes, other
 
 def _check_given(context: ExecutionContext, root_id: int, tid: Tid) -> None:
     refuse_slot(tid)
-    members, has_copies = _members(context, root_id)
+    members, has_copies = members_of(context, root_id)
     if (number := number_at(tid)) is None or not has_copies:
         return
     fitting = next((each for each in members if identity_at(context, each.id, number)), None)

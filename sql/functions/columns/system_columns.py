@@ -9,17 +9,15 @@ Those that need the store are coroutines, waiting or not: point plans have none,
 
 from __future__ import annotations
 
-import operator
 from functools import cache, partial
 from typing import TYPE_CHECKING, Any, Final, Literal, NamedTuple, Protocol, cast
 from zlib import crc32
 
 from sql.catalog.keys import has_rowid, row_identity
-from sql.errors import FeatureNotSupported
 from sql.functions.columns import row_addresses as addresses
 from sql.functions.registry import Function
 from sql.types.array import ArrayValue
-from sql.types.catalog import ANY, BOOL, BYTEA, CID, INT2, INT4, INT8, OID, TID, XID
+from sql.types.catalog import ANY, BOOL, CID, INT2, INT4, INT8, OID, TID, XID
 from sql.types.weak_cache import weak_cache
 
 if TYPE_CHECKING:
@@ -34,22 +32,14 @@ if TYPE_CHECKING:
 Moment = Literal["read", "locked", "changed", "newest"]
 """A row's version: the one read, the one that FOR UPDATE has locked in its place, the one that an
 UPDATE or a DELETE has, or the last one."""
-_AFTER_LOCKS: Final[tuple[Moment, ...]] = ("locked", "changed")
+AFTER_LOCKS: Final[tuple[Moment, ...]] = ("locked", "changed")
 _FIRST_ROW_ID: Final = 1 << 64
 """Row ids are numbered from here, so that they are not taken for a key that has replaced them."""
-_FIRST_ROW_CTID: Final = addresses.address_of(_FIRST_ROW_ID)
-_END_ROW_CTID: Final = addresses.address_of(_FIRST_ROW_ID + (1 << 63))
 _TABLE_STEP: Final = 0x85EBCA6B
 """Tables add different multiples to a serial, so equal keys of one commit get different ctids."""
 _BITS: Final = {INT2: 16, INT4: 32, INT8: 64}
 FIRST_XID: Final = 3
 _XID_COUNT: Final = (1 << 31) - FIRST_XID
-_ORDERS: Final = {
-    "<": ("lt", operator.lt),
-    "<=": ("le", operator.le),
-    ">": ("gt", operator.gt),
-    ">=": ("ge", operator.ge),
-}
 
 
 class RowMap(Protocol):
@@ -84,7 +74,15 @@ class RowFacts(Protocol):
         """Tell whether a lock has returned a newer version of a row than the statement has read."""
 
     async def written_at(self, table: Table, clustering: Row) -> tuple[int, int]:
-        """Return the commit timestamp of the version read, and the command if it is our own."""
+        """Return the commit timestamp of the version read, and its command if that is known."""
+
+    async def find_version(
+        self, table: Table, clustering: Row, has_serial: Callable[[int], bool]
+    ) -> tuple[int, int] | None:
+        """Return the same for the newest of a row's kept versions whose serial passes a test."""
+
+    def ordered_since(self, table: Table) -> int:
+        """Return the timestamp up to which a table's versions may be copies of older ones."""
 
     def note_shown_ctid(self) -> None:
         """Note that a ctid leaves the statement."""
@@ -122,7 +120,8 @@ def row_facts(context: ExecutionContext) -> RowFacts:
     return cast("_HasRowFacts", context.store).row_facts
 
 
-def _table(context: ExecutionContext, table_id: int) -> Table:
+def table_by_id(context: ExecutionContext, table_id: int) -> Table:
+    """Return a table that the statement has bound."""
     table = context.catalog.snapshot.table(table_id)
     assert table is not None, table_id
     return table
@@ -147,11 +146,6 @@ def root_id(snapshot: CatalogSnapshot, table: Table) -> int:
     return table.id
 
 
-def keeps_order(tid: Tid) -> bool:
-    """Tell whether a tid alone has its place among others: it is no ctid, or that of a row id."""
-    return addresses.is_page(tid) or _FIRST_ROW_CTID <= tid < _END_ROW_CTID
-
-
 def map_key(root: int, ctid: Tid) -> bytes:
     """Return the key of a hierarchy's ctid in a ``RowMap``."""
     return root.to_bytes(8, "big") + b"%x,%x." % ctid
@@ -164,15 +158,10 @@ class _Numbering(NamedTuple):
     bits: int
     start: int
 
-    def key_near(self, number: int) -> int:
-        """Return the key that has a number, or else the nearest one."""
-        limit = 1 << self.bits - 1
-        return max(-limit, min(number - self.start, limit - 1))
-
 
 def _numbering(context: ExecutionContext, table_id: int) -> _Numbering:
     if (found := context.cache.get((_numbering, table_id))) is None:
-        table = _table(context, table_id)
+        table = table_by_id(context, table_id)
         key_type = integer_key(table)
         bits, start = _BITS[key_type] if key_type else 0, _FIRST_ROW_ID * has_rowid(table)
         found = context.cache[_numbering, table_id] = _Numbering(table, bits, start)
@@ -198,7 +187,11 @@ async def _ctid(when: Moment, context: ExecutionContext, table_id: int, *key: Da
     serial = await row_facts(context).serial(table, key, when)
     if serial is None:
         return None
-    number = _number(context, table_id, _identity(table, key))
+    return ctid_of(table_id, _number(context, table_id, _identity(table, key)), serial)
+
+
+def ctid_of(table_id: int, number: int, serial: int) -> Tid:
+    """Return the ctid of a version of the row that has a number in a table."""
     return addresses.address_of(number, serial + table_id * _TABLE_STEP & 0xFFFFFFFF)
 
 
@@ -212,7 +205,7 @@ async def _member_address(context: ExecutionContext, table_id: int, *clustering:
 
 
 def _member_key(context: ExecutionContext, parent_id: int, table_id: int, *row: Datum) -> Row:
-    table, parent = _table(context, table_id), _table(context, parent_id)
+    table, parent = table_by_id(context, table_id), table_by_id(context, parent_id)
     values = {column.name: each for column, each in zip(parent.columns, row, strict=True)}
     return tuple(values[table.columns[at].name] for at in table.clustering_key)
 
@@ -229,8 +222,8 @@ def identity_at(context: ExecutionContext, table_id: int, number: int) -> Row | 
     numbering = _numbering(context, table_id)
     if not numbering.bits:
         return _unpacked(context, numbering.table, number - addresses.END_NUMBER)
-    identity = (numbering.key_near(number),)
-    return identity if _number(context, table_id, identity) == number else None
+    key, limit = number - numbering.start, 1 << numbering.bits - 1
+    return (key,) if -limit <= key < limit else None
 
 
 def _key_part(context: ExecutionContext, table_id: int, place: int, tid: Tid) -> Datum:
@@ -249,28 +242,8 @@ def _key_parts(context: ExecutionContext, table_id: int, place: int, tids: Array
     return known[1]
 
 
-def _nearest_key(context: ExecutionContext, table_id: int, tid: Tid) -> int:
-    return _numbering(context, table_id).key_near(addresses.number_near(tid))
-
-
-def _is_bounded(holds: Callable[[Any, Any], bool], ctid: Tid, bound: Tid, by_key: bool) -> bool:  # noqa: FBT001
-    if addresses.is_page(ctid):  # A UNION may have put plain values among the ctids.
-        return holds(ctid, bound)
-    if addresses.is_page(bound):
-        return _leaves_rows(holds, bound)
-    if not by_key:
-        return holds(ctid, bound)
-    # A row at the bound stays there when it is updated, so paging meets it once.
-    return holds(addresses.number_near(ctid), addresses.number_near(bound))
-
-
-def _leaves_rows(holds: Callable[[Any, Any], bool], bound: Tid) -> bool:
-    addresses.refuse_split_page(bound, is_after=holds in (operator.le, operator.gt))
-    return not addresses.is_page(bound) or holds(addresses.side_of_rows(bound), 0)
-
-
 async def _xmin(when: Moment, context: ExecutionContext, table_id: int, *key: Datum) -> int | None:
-    return await row_facts(context).xmin(_table(context, table_id), key, when)
+    return await row_facts(context).xmin(table_by_id(context, table_id), key, when)
 
 
 async def _written_xmin(context: ExecutionContext, *_: Datum) -> int:
@@ -284,28 +257,18 @@ async def _deleted_xmax(context: ExecutionContext, *_: Datum) -> int:
 async def _is_unrenewed(
     when: Moment, context: ExecutionContext, table_id: int, *key: Datum
 ) -> bool:
-    return not row_facts(context).is_renewed(_table(context, table_id), key, when)
+    return not row_facts(context).is_renewed(table_by_id(context, table_id), key, when)
 
 
 async def _may_be_copy(context: ExecutionContext, table_id: int, *key: Datum) -> bool:
-    table, facts = _table(context, table_id), row_facts(context)
+    table, facts = table_by_id(context, table_id), row_facts(context)
     until = facts.copied_until(table, key)
     return until > 0 and (await facts.written_at(table, key))[0] <= until
 
 
-async def _write_rank(context: ExecutionContext, table_id: int, *key: Datum) -> bytes:
-    table, facts = _table(context, table_id), row_facts(context)
-    timestamp, command = await facts.written_at(table, key)
-    if not timestamp and not any(facts.is_renewed(table, key, when) for when in _AFTER_LOCKS):
-        raise FeatureNotSupported(
-            'ordering rows by system column "ctid" is not supported until all nodes are upgraded'
-        )
-    return timestamp.to_bytes(8, "big") + command.to_bytes(8, "big")
-
-
 def _upserted_xmax(context: ExecutionContext, table_id: int, *key: Datum) -> int:
     versions = row_facts(context)
-    return versions.shown_xid() if versions.has_replaced(_table(context, table_id), key) else 0
+    return versions.shown_xid() if versions.has_replaced(table_by_id(context, table_id), key) else 0
 
 
 async def _row_id(context: ExecutionContext) -> int:
@@ -335,7 +298,7 @@ def _by_table(context: ExecutionContext, keys: Iterable[Row]) -> Iterator[tuple[
         if table_id is not None and _is_of_row(key):
             by_table.setdefault(table_id, []).append(tuple(key))
     for table_id, clusterings in by_table.items():
-        yield _table(context, table_id), clusterings
+        yield table_by_id(context, table_id), clusterings
 
 
 def _is_of_row(key: Iterable[Datum]) -> bool:
@@ -356,7 +319,7 @@ def stable_function(
 
 
 def _after_locks(name: str, result: SqlType, code: Callable[..., Any]) -> dict[Moment, Function]:
-    return {when: stable_function(name, result, partial(code, when)) for when in _AFTER_LOCKS}
+    return {when: stable_function(name, result, partial(code, when)) for when in AFTER_LOCKS}
 
 
 CTID: Final = _function("ctid", TID, partial(_ctid, "read"), is_async=True)
@@ -379,8 +342,6 @@ IS_UNRENEWED: Final = _after_locks("is_unchanged", BOOL, _is_unrenewed)
 """False for a row of which a lock has returned a newer version than the statement has read."""
 MAY_BE_COPY: Final = _function("may_be_copy", BOOL, _may_be_copy, is_async=True)
 """True for a version that may have come from a move, which has then changed the row's ctid."""
-WRITE_RANK: Final = _function("write_rank", BYTEA, _write_rank, is_async=True)
-"""Grows with the time of a version's write. It is the same for all rows of one commit."""
 ROW_ID: Final = _function("row_id", INT8, _row_id, volatility="volatile", is_async=True)
 OF_CATALOGS: Final = {
     name: Function(0, name, (ANY,), result, code, strict=False)
@@ -392,23 +353,6 @@ OF_CATALOGS: Final = {
     )
 }
 """``f(columns...)``: the system columns of a row of a system catalog, which has no versions."""
-BOUNDED: Final = {
-    comparison: Function(0, f"ctid_{name}", (TID, TID, BOOL), BOOL, partial(_is_bounded, holds))
-    for comparison, (name, holds) in _ORDERS.items()
-}
-"""``f(ctid, bound, by_key)`` for each comparison by order, where the bound may name a page.
-
-``by_key`` is false where rows of several tables may have the same key.
-"""
-LEAVES_ROWS: Final = {
-    comparison: Function(0, f"any_ctid_{name}", (TID,), BOOL, partial(_leaves_rows, holds))
-    for comparison, (name, holds) in _ORDERS.items()
-}
-"""``f(bound)``: false where the same comparison holds for no row of any table."""
-ROW_ON_PAGE: Final = Function(
-    0, "is_page", (TID, ANY), BOOL, lambda bound, _key: addresses.is_page(bound)
-)
-"""``f(bound, key)``: whether the bound names a page; NULL for the far side of an outer join."""
 
 
 @cache
@@ -479,9 +423,3 @@ def key_part(sql_type: SqlType, *, is_packed: bool) -> Function:
 def key_parts(array_type: SqlType, *, is_packed: bool) -> Function:
     """Return the same for an array of tids."""
     return _of_tids("ctid_keys", array_type, _key_parts, is_packed=is_packed)
-
-
-@weak_cache
-def nearest_key(sql_type: SqlType) -> Function:
-    """Return ``f(table id, tid)``: the integer key that is at a tid, or next to it."""
-    return _function("ctid_key", sql_type, _nearest_key)

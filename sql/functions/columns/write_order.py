@@ -1,94 +1,74 @@
 """Orders rows by the time of their writes, which is what PostgreSQL's ``ctid`` shows (ADR 0186).
 
-A *rank* (``system_columns.WRITE_RANK``) tells commits apart. The rows of one commit are in the
-order of their ctids if the key is a row id or comes from a sequence. Otherwise their order is not
-known, and a statement that depends on it fails.
+Rows are in the order of their ranks (``write_ranks``), and then of their ctids. Two rows with the
+same rank are *tied* unless their keys grow with the inserts: PostgreSQL may have them the other way
+round, so a statement that chooses between them fails.
 """
 
 from __future__ import annotations
 
 import operator
-from functools import cache
-from typing import TYPE_CHECKING, Final, NamedTuple, cast
+from functools import cache, partial
+from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
-from sql.errors import FeatureNotSupported
-from sql.functions.columns.row_addresses import is_page
-from sql.functions.columns.system_columns import keeps_order, map_key, row_facts, stable_function
+from sql.functions.columns import row_addresses as addresses
+from sql.functions.columns.system_columns import stable_function
+from sql.functions.columns.write_ranks import rank_of, unknown_order
 from sql.functions.registry import AggregateFunction, Function
-from sql.types.catalog import BOOL, BYTEA, TID
+from sql.types.catalog import ANY, BOOL, BYTEA, INT8, TID
 from sql.types.weak_cache import weak_cache
 
 if TYPE_CHECKING:
+    from sql.errors import FeatureNotSupported
     from sql.functions.columns.row_addresses import Tid
-    from sql.functions.columns.system_columns import RowMap
     from sql.functions.context import ExecutionContext
     from sql.types.base import Datum, SqlType
 
-LAST_RANK: Final = b"\xff" * 17
-"""The rank of a version that is newer than the statement."""
+Use = Literal["choice", "sweep", "range", "resumption"]
+"""What a comparison is for. A *choice* decides between two rows. A *sweep* pages through the sorted
+table, and a *range* has two ends, so both may put tied rows into any fixed order. A *resumption*
+has one bound and no sort: the bound may be the last row of a scan, which has the order of the keys.
+"""
+NO_RANK: Final = b""
+"""Given in place of a rank, it has the rank looked up."""
+LEVEL: Final = (0, 1)
+"""What ``position`` returns for equal ctids."""
 _HOLDS: Final = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
-_BY_KEY: Final = 'Order the rows by their key or by a timestamp, as in "a.id < b.id" or "min(id)".'
-
-
-def _unknown_order(detail: str, hint: str = _BY_KEY) -> FeatureNotSupported:
-    return FeatureNotSupported(
-        'the order of these rows by system column "ctid" is not known', detail=detail, hint=hint
-    )
+_OPEN_RANGE: Final = object()
+"""It is in a statement's cache if a range ends at a page, and so has only one row as a bound."""
 
 
 def _tie() -> FeatureNotSupported:
-    return _unknown_order(
-        "One transaction has written them, and their table keeps rows in the order of its key."
+    return unknown_order(
+        "One transaction, or a move, has written them, and their table keeps rows in the order of"
+        " its key."
     )
 
 
-def _ranks(context: ExecutionContext) -> RowMap:
-    if (found := context.cache.get(_ranks)) is None:
-        found = context.cache[_ranks] = row_facts(context).new_map()
-    return cast("RowMap", found)
-
-
-async def _remembered(context: ExecutionContext, root_id: int, ctid: Tid, rank: bytes) -> Tid:
-    key = map_key(root_id, ctid)
-    _ranks(context).put(key, rank, len(key) + len(rank))
-    return ctid
-
-
-async def _rank_of(context: ExecutionContext, root_id: int, ctid: Tid) -> bytes:
-    rank = _ranks(context).get(map_key(root_id, ctid))
-    if rank is None:
-        raise _unknown_order("The statement has not read one of these values from the table.")
-    return rank
-
-
-def _untied(is_tied: bool) -> bool:  # noqa: FBT001
-    if is_tied:
+def _untied(is_tied: bool, batch_size: int | None) -> bool:  # noqa: FBT001
+    if is_tied and batch_size == 1:
         raise _tie()
     return True
 
 
-def _unambiguous(has_several: bool) -> bool:  # noqa: FBT001
-    if has_several:
-        raise _unknown_order(
-            "The statement returns the ctids, which have the order of the table's key.",
-            "Leave the ctid out of the result or out of the order. To read a table in pages, begin"
-            " with \"WHERE ctid > '(0,0)'\".",
-        )
-    return True
+UNTIED: Final = Function(
+    0, "is_untied", (BOOL, INT8), BOOL, _untied, volatility="stable", strict=False
+)
+"""``f(is_tied, batch size)`` is true, or raises 0A000 for a tied row that is taken alone."""
 
 
 @weak_cache
 def self_ordered(sql_type: SqlType) -> Function:
     """Return ``f(value)`` for a tid that no table has just given, or an array or a row with one.
 
-    It raises 0A000 unless the value is known to have an order.
+    It raises 0A000 for all but the addresses of pages, because nothing names the value's table.
     """
     is_array, is_tid = sql_type.base.element is not None, sql_type.base is TID
 
     def check(value: Datum) -> Datum:
         tids = filter(None, value.elements if is_array else (value,))
-        if not (is_tid or is_array) or not all(map(keeps_order, tids)):
-            raise _unknown_order(
+        if not (is_tid or is_array) or not all(map(addresses.is_page, tids)):
+            raise unknown_order(
                 "A ctid that was stored or passed on does not tell when its row was written.",
                 "Order the ctids in the statement that reads them, or store the rows' keys.",
             )
@@ -97,50 +77,90 @@ def self_ordered(sql_type: SqlType) -> Function:
     return Function(0, "ordered", (sql_type,), sql_type, check, volatility="stable")
 
 
-def _of_page(bound: Tid) -> Tid:
-    if not is_page(bound):
-        raise _unknown_order(
-            "A ctid from another statement is compared in the order of the table's key.",
-            "Compare the keys, or read the table in pages by a plain query with ORDER BY ctid.",
-        )
-    return bound
+def _leaves_rows(name: str, context: ExecutionContext, bound: Tid) -> bool:
+    if not addresses.is_page(bound):
+        return True
+    addresses.refuse_split_page(bound, is_after=name in ("<=", ">"))
+    if name[0] == "<":
+        context.cache[_OPEN_RANGE] = True
+    return bool(_HOLDS[name](addresses.side_of_rows(bound), 0))
 
 
-def _of_row(bound: Tid) -> Tid:
-    if is_page(bound) and bound != (0, 0):
-        raise _unknown_order(
-            "A comparison of rows has the address of a page, and a ctid names no page.",
-            "Begin at '(0,0)', or compare the ctid outside the row.",
-        )
-    return bound
+LEAVES_ROWS: Final = {
+    name: Function(
+        0,
+        f"any_ctid_{holds.__name__}",
+        (TID,),
+        BOOL,
+        partial(_leaves_rows, name),
+        volatility="stable",
+        needs_context=True,
+    )
+    for name, holds in _HOLDS.items()
+}
+"""``f(bound)``: false where a comparison with that bound holds for no row of any table."""
+ROW_ON_PAGE: Final = Function(
+    0, "is_page", (TID, ANY), BOOL, lambda bound, _key: addresses.is_page(bound)
+)
+"""``f(bound, key)``: whether the bound names a page; NULL for the far side of an outer join."""
 
 
-REMEMBERED: Final = stable_function("ctid", TID, _remembered)
-"""``f(root table id, ctid, rank)`` returns the ctid, and keeps its rank for ``RANK_OF``."""
-RANK_OF: Final = stable_function("write_rank", BYTEA, _rank_of)
-"""``f(root table id, ctid)``."""
-UNTIED: Final = Function(0, "is_untied", (BOOL,), BOOL, _untied, volatility="stable")
-"""``f(is_tied)`` is true, or raises 0A000."""
-UNAMBIGUOUS: Final = Function(0, "is_alone", (BOOL,), BOOL, _unambiguous, volatility="stable")
-"""The same for rows whose returned ctids could be taken for either order."""
-PAGE_BOUND: Final = Function(0, "page_bound", (TID,), TID, _of_page, volatility="stable")
-"""``f(bound)`` returns the address of a page, and raises 0A000 for a ctid."""
-ROW_BOUND: Final = Function(0, "row_bound", (TID,), TID, _of_row, volatility="stable")
-"""``f(bound)`` returns a ctid or (0,0), and raises 0A000 for any other address of a page."""
+class Comparison(NamedTuple):
+    """``<`` or one of its kin, between two tids of one hierarchy."""
+
+    name: str
+    use: Use
+    has_ordered_keys: bool
+
+    async def holds(self, context: ExecutionContext, root_id: int, *args: Datum) -> bool:
+        """Compare; ``args`` are a ctid, its rank, another tid and its rank."""
+        left, _, right, _ = args
+        if not addresses.is_page(left) and addresses.is_page(right):
+            return _leaves_rows(self.name, context, right)
+        return bool(_HOLDS[self.name](await self._side(context, root_id, *args), 0))
+
+    async def position(self, context: ExecutionContext, root_id: int, *args: Datum) -> Tid:
+        """Return a tid that is to ``LEVEL`` as the ctid is to the other tid."""
+        if addresses.is_page(args[2]) and args[2] != (0, 0):
+            raise unknown_order(
+                "A comparison of rows has the address of a page, and a ctid names no page.",
+                "Begin at '(0,0)', or compare the ctid outside the row.",
+            )
+        return 0, LEVEL[1] + await self._side(context, root_id, *args)
+
+    async def _side(self, context: ExecutionContext, root_id: int, *args: Datum) -> int:
+        left, left_rank, right, right_rank = args
+        if left == right:
+            return 0
+        left_rank = left_rank or await rank_of(context, root_id, left)
+        right_rank = right_rank or await rank_of(context, root_id, right)
+        is_later = (left_rank, left) > (right_rank, right)
+        if self.use == "choice" and left_rank == right_rank and not self.has_ordered_keys:
+            raise _tie()
+        is_open = self.use == "range" and _OPEN_RANGE in context.cache
+        is_resumed = (self.use == "resumption" or is_open) and not addresses.is_page(right)
+        if is_resumed and not (self.has_ordered_keys and is_later == (left > right)):
+            raise unknown_order(
+                "A query without ORDER BY meets them in another order than that of their writes.",
+                'Add "ORDER BY ctid" to each query that reads a page, or compare the keys.',
+            )
+        return 1 if is_later else -1
+
+
+COMPARISONS: Final = {
+    stable_function(f"written_{holds.__name__}", BOOL, each.holds): each
+    for name, holds in _HOLDS.items()
+    for use in ("choice", "sweep", "range", "resumption")
+    for each in (Comparison(name, use, is_ordered) for is_ordered in (False, True))
+}
+"""By their functions, which are ``f(root table id, ctid, rank, other tid, other rank)``."""
+COMPARING: Final = {each: function for function, each in COMPARISONS.items()}
 
 
 @cache
-def comparison(name: str, *, has_ordered_keys: bool) -> Function:
-    """Return ``f(ctid, rank, other ctid, other rank)`` for ``<`` or one of its kin."""
-    holds = _HOLDS[name]
-
-    def compare(left: Tid, left_rank: bytes, right: Tid, right_rank: bytes) -> bool:
-        if left_rank == right_rank and left != right and not has_ordered_keys:
-            raise _tie()
-        return bool(holds((left_rank, left), (right_rank, right)))
-
-    types = TID, BYTEA, TID, BYTEA
-    return Function(0, f"written_{holds.__name__}", types, BOOL, compare, volatility="stable")
+def position(comparison: Comparison) -> Function:
+    """Return the function with the same arguments for a field in a comparison of rows."""
+    return stable_function("write_position", TID, comparison.position)
 
 
 class _Extreme(NamedTuple):
@@ -149,40 +169,25 @@ class _Extreme(NamedTuple):
     rank: bytes
     ctid: Tid
     is_tied: bool
-    by_value: Tid
-    """The least or the greatest of all ctids."""
 
 
 @cache
-def extreme(name: str, *, has_ordered_keys: bool, is_shown: bool) -> AggregateFunction:
-    """Return what stands for ``min`` or ``max``, as ``f(ctid, rank)``.
-
-    A result that ``is_shown`` may come back as a bound, which is compared by value. So it has to be
-    the extreme value too.
-    """
+def extreme(name: str, *, minds_ties: bool) -> AggregateFunction:
+    """Return what stands for ``min`` or ``max``, as ``f(ctid, rank)``."""
     choose = min if name == "min" else max
 
     def step(state: _Extreme | None, ctid: Tid, rank: bytes) -> _Extreme:
         if state is None:
-            return _Extreme(rank, ctid, is_tied=False, by_value=ctid)
+            return _Extreme(rank, ctid, is_tied=False)
         is_tied = state.is_tied or ctid != state.ctid
         if rank != state.rank:
             is_tied = state.is_tied and choose(rank, state.rank) == state.rank
-        best = choose((rank, ctid), (state.rank, state.ctid))
-        return _Extreme(*best, is_tied, choose(ctid, state.by_value))
+        return _Extreme(*choose((rank, ctid), (state.rank, state.ctid)), is_tied)
 
     def finish(state: _Extreme | None) -> Tid | None:
-        if state is None:
-            return None
-        if state.is_tied and not has_ordered_keys:
+        if state is not None and state.is_tied and minds_ties:
             raise _tie()
-        if is_shown and state.ctid != state.by_value:
-            raise _unknown_order(
-                "They were not written in the order of their ctids, by which a later statement "
-                "would compare them.",
-                f"Use {name}(ctid) within one statement, or take {name} of the rows' key.",
-            )
-        return state.ctid
+        return None if state is None else state.ctid
 
     return AggregateFunction(0, f"{name}_written", (TID, BYTEA), TID, lambda: None, step, finish)
 

@@ -49,7 +49,7 @@ select count(*) from (select 1 from events where ctid > '(0,0)' order by ctid li
 select count(*) from events where ctid > (select ctid from events order by ctid limit 1);
 select count(*) from events where ctid in ('(70000,0)', '(70000,999)') or ctid < '(0,0)';
 create index on marks (place);
-select id from marks where place is not null order by place;
+select id from marks where place is not null order by id;
 -- Keys of other types.
 create table pairs (a text, b numeric, c int, primary key (a, b));
 insert into pairs select repeat('x', i), i / 4.0, i from generate_series(1, 20) i;

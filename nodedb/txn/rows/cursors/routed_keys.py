@@ -268,10 +268,10 @@ class RoutedKeys(ReadScope):
         return [found[key] for key, _ in places]
 
     async def read_at_leaders(
-        self, places: Sequence[ShardedKey], *, wants_xmins: bool = False
+        self, places: Sequence[ShardedKey], *, wants_xmins: bool = False, earlier: int = 0
     ) -> dict[bytes, bytes | None]:
-        """Ask the groups that had the keys at this statement's timestamp."""
-        routing, timestamp = self.router.routing, self.timestamp
+        """Ask the groups that had the keys at this statement's timestamp, or an ``earlier`` one."""
+        routing, timestamp = self.router.routing, earlier or self.timestamp
         batch = None if wants_xmins else self._batch
         if places and self.within.is_tentative:
             self.check_recent(places[0][0])

@@ -1,0 +1,281 @@
+"""Ctids have the order of their rows' writes. ``765_ctid_order.sql`` has PostgreSQL's answers."""
+
+from __future__ import annotations
+
+import psycopg
+import pytest
+
+from tests.e2e.test_system_columns import check_refused, one
+from tests.lib.cluster_process import query, wait_for
+from tests.lib.keyed_tables import KEYED_TABLES
+from tests.lib.node_process import NodeProcess, running
+
+PAGE = "WITH page AS (SELECT ctid AS place, k FROM mail WHERE ctid > '(0,0)' ORDER BY 1 LIMIT 9)"
+NEXT = "SELECT ctid::text, n FROM t WHERE ctid > %s::tid ORDER BY t.ctid LIMIT 2"
+
+
+@pytest.fixture(scope="module")
+def node(serve, tmp_path_factory):
+    with serve(tmp_path_factory.mktemp("order")) as node:
+        yield node
+
+
+def with_chosen_keys(node: NodeProcess, *, is_one_commit=False) -> psycopg.Connection:
+    """Two duplicates, whose keys are in the opposite order of their writes."""
+    connection = node.connect()
+    connection.execute("CREATE TEMP TABLE mail (address text PRIMARY KEY, k int)")
+    for rows in ["('z', 1), ('a', 1)"] if is_one_commit else ["('z', 1)", "('a', 1)"]:
+        connection.execute(f"INSERT INTO mail VALUES {rows}")
+    connection.execute("CREATE TEMP TABLE staged AS SELECT ctid AS place, k FROM mail")
+    return connection
+
+
+@pytest.mark.parametrize(
+    ("statement", "first"),
+    [
+        ("SELECT address, ctid FROM mail ORDER BY ctid LIMIT 1", "z"),
+        ("SELECT address, ctid FROM mail ORDER BY ctid DESC LIMIT 1", "a"),
+        ("SELECT address, ctid FROM mail ORDER BY k, ctid", "z"),
+        ("SELECT address, ctid, row_number() OVER (ORDER BY ctid) FROM mail ORDER BY 3", "z"),
+        ("SELECT (array_agg(address ORDER BY ctid))[1], array_agg(ctid) FROM mail", "z"),
+        ("SELECT address, ctid FROM mail WHERE ctid = (SELECT min(ctid) FROM mail)", "z"),
+        ("SELECT DISTINCT ON (ctid) address FROM mail ORDER BY ctid LIMIT 1", "z"),
+        ("SELECT a.address FROM mail a, mail b WHERE (a.k, a.ctid) < (b.k, b.ctid)", "z"),
+        ("DELETE FROM mail WHERE ctid > (SELECT ctid FROM mail LIMIT 1) RETURNING address", "a"),
+        (f"{PAGE} DELETE FROM mail USING page WHERE mail.ctid > place RETURNING address", "a"),
+        (
+            f"""{PAGE} DELETE FROM mail WHERE ctid <>
+                (SELECT place FROM page WHERE k = mail.k ORDER BY place LIMIT 1) RETURNING address""",
+            "a",
+        ),
+    ],
+)
+def test_a_choice_goes_by_the_commits_and_fails_within_one(node, statement, first):
+    with with_chosen_keys(node) as connection:
+        assert one(connection, statement)[0] == first
+    with with_chosen_keys(node, is_one_commit=True) as connection:
+        check_refused(connection, statement)
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "DELETE FROM mail WHERE ctid NOT IN (SELECT min(place) FROM staged GROUP BY k)",
+        "SELECT DISTINCT ON (k) place FROM staged ORDER BY k, place",
+        "SELECT rank() OVER (PARTITION BY k ORDER BY place) FROM staged",
+        "SELECT array_agg(k ORDER BY place) FROM staged",
+        "SELECT 1 FROM staged a, staged b WHERE a.place < b.place",
+        "SELECT 1 FROM staged a, staged b WHERE (a.k, a.place) < (b.k, b.place)",
+        "SELECT greatest(a.place, b.place) FROM staged a, staged b",
+        "SELECT 1 FROM staged WHERE place > ANY (ARRAY(SELECT place FROM staged))",
+        "SELECT percentile_disc(0) WITHIN GROUP (ORDER BY place) FROM staged",
+        "SELECT array_agg(DISTINCT place ORDER BY place) FROM staged",
+        "DELETE FROM mail USING staged WHERE mail.k = staged.k AND mail.ctid > place",
+        "DELETE FROM mail WHERE (SELECT place FROM staged LIMIT 1) > ctid",
+        "SELECT 1 FROM mail WHERE (k, ctid) > (1, (SELECT place FROM staged LIMIT 1))",
+        "SELECT 1 FROM mail WHERE (ctid, k) < ('(100,0)', 0)",
+        "SELECT address FROM mail ORDER BY k, ctid FOR UPDATE",
+        "SELECT address FROM mail ORDER BY ctid OFFSET 1 FOR UPDATE",
+        "SELECT k FROM staged ORDER BY (k, place)",
+        "SELECT k FROM staged ORDER BY staged",
+        "SELECT 1 FROM staged a, staged b WHERE a > b",
+        "SELECT 1 FROM staged a, staged b WHERE ARRAY[a.place] > ARRAY[b.place]",
+        "WITH c AS MATERIALIZED (SELECT (k, place) AS r FROM staged) SELECT 1 FROM c ORDER BY r",
+        "SELECT address FROM mail ORDER BY ctid FOR UPDATE",
+        "SELECT array_agg(k ORDER BY ARRAY[place]) FROM staged",
+        """DO $$DECLARE r record; kept tid := '(0,0)'; BEGIN FOR r IN SELECT ctid FROM mail LOOP
+            IF r.ctid > kept THEN kept := r.ctid; END IF; END LOOP; END$$""",
+    ],
+)
+def test_an_order_that_is_not_known_is_refused(node, statement):
+    with with_chosen_keys(node) as connection:
+        check_refused(connection, statement)
+
+
+def test_ctids_of_chosen_keys_serve_claims_pages_and_purges(node):
+    with with_chosen_keys(node) as connection:
+        claim = "SELECT address, ctid FROM mail ORDER BY ctid LIMIT 1 FOR UPDATE SKIP LOCKED"
+        assert one(connection, claim)[0] == "z"
+        last = "SELECT address, ctid FROM mail WHERE ctid = (SELECT max(ctid) FROM mail)"
+        assert one(connection, last)[0] == "a"
+        page = (
+            "SELECT ctid::text, address FROM mail WHERE ctid > %s::tid ORDER BY mail.ctid LIMIT 1"
+        )
+        bound, first = one(connection, page, "(0,0)")
+        assert (first, one(connection, page, bound)[1]) == ("z", "a")
+        assert one(connection, page.replace("ctid::text, ", ""), "(0,0)") == (first,)
+        assert one(connection, f"{page} FOR UPDATE", bound) == one(connection, page, bound)
+        up_to = """SELECT ctid::text, address FROM mail WHERE ctid > %(last)s::tid AND ctid <= (
+            SELECT max(ctid) FROM (SELECT ctid FROM mail WHERE ctid > %(last)s::tid
+                ORDER BY ctid LIMIT 1) page)"""
+        assert connection.execute(up_to, {"last": "(0,0)"}).fetchall() == [(bound, first)]
+        assert len(connection.execute(up_to, {"last": bound}).fetchall()) == 1
+        by_row = page.replace("ctid > %s::tid", "(k, ctid) > (1, %s::tid)").replace("BY", "BY k,")
+        assert one(connection, by_row, "(0,0)") == (bound, first)
+        assert one(connection, by_row, bound) == one(connection, page, bound)
+        assert (
+            connection.execute("DELETE FROM mail WHERE ctid IN (SELECT place FROM staged)").rowcount
+            == 2
+        )
+
+
+@pytest.mark.parametrize(
+    "choice",
+    [
+        "ctid NOT IN (SELECT min(place) FROM page GROUP BY k)",
+        "ctid > (SELECT min(place) FROM page WHERE k = mail.k)",
+        "ctid IN (SELECT ctid FROM mail WHERE ctid >= '(0,0)' ORDER BY ctid OFFSET 1)",
+        "ctid IN (SELECT place FROM page WHERE place > (SELECT min(ctid) FROM mail))",
+    ],
+)
+def test_duplicates_within_a_page_have_the_order_of_their_writes(node, choice):
+    purge = f"DELETE FROM mail WHERE {choice}"
+    with with_chosen_keys(node) as connection:
+        assert connection.execute(f"{PAGE} {purge} RETURNING address").fetchall() == [("a",)]
+
+
+@pytest.mark.parametrize(
+    ("choice", "deleted"),
+    [
+        ("ctid <> (SELECT min(ctid) FROM mail)", "a"),
+        ("ctid <> (SELECT min(ctid) FROM mail WHERE ctid >= '(0,0)')", "a"),
+        ("ctid IN (SELECT ctid FROM mail ORDER BY ctid OFFSET 1)", "a"),
+        ("ctid NOT IN (SELECT ctid FROM mail ORDER BY ctid DESC LIMIT 1)", "z"),
+    ],
+)
+def test_so_do_those_within_a_range_of_pages(node, choice, deleted):
+    purge = f"DELETE FROM mail WHERE ctid >= '(0,0)' AND ctid < '(9,0)' AND {choice}"
+    with with_chosen_keys(node) as connection:
+        assert connection.execute(f"{purge} RETURNING address").fetchall() == [(deleted,)]
+
+
+@pytest.mark.parametrize("key", ["", "id serial PRIMARY KEY,"])
+def test_a_purge_takes_the_rows_that_the_same_query_has_archived(node, key):
+    oldest = "FROM entry ORDER BY ctid LIMIT 2"
+    with node.connect() as connection:
+        connection.execute(f"CREATE TEMP TABLE entry ({key} n int)")
+        connection.execute("INSERT INTO entry (n) VALUES (1), (2), (3)")
+        connection.execute("UPDATE entry SET n = n WHERE n = 1")
+        assert connection.execute(f"SELECT n {oldest}").fetchall() == [(2,), (3,)]
+        connection.execute(f"DELETE FROM entry WHERE ctid IN (SELECT ctid {oldest})")
+        assert connection.execute("SELECT n FROM entry").fetchall() == [(1,)]
+
+
+def test_stored_ctids_of_a_table_without_a_key_have_no_order_either(node):
+    with node.connect() as connection:
+        connection.execute("CREATE TEMP TABLE note AS VALUES ('z'), ('a')")
+        connection.execute("UPDATE note SET column1 = 'y' WHERE column1 = 'z'")
+        connection.execute("CREATE TEMP TABLE staged AS SELECT ctid AS place FROM note")
+        check_refused(connection, "SELECT min(place) FROM staged")
+
+
+def test_a_batch_may_take_any_rows_of_one_commit_unless_it_has_only_one(node):
+    purge = "DELETE FROM mail WHERE ctid IN (SELECT ctid FROM mail ORDER BY ctid LIMIT %s)"
+    with with_chosen_keys(node, is_one_commit=True) as connection:
+        check_refused(connection, purge % 1)
+        with pytest.raises(psycopg.errors.FeatureNotSupported):
+            connection.execute(purge, (1,))
+        assert connection.execute(purge, (2,)).rowcount == 2
+
+
+def sweep(connection, change=""):
+    """Return the numbers of the rows in the order of the pages, and change each page meanwhile."""
+    last, seen = "(0,0)", []
+    while rows := connection.execute(NEXT, (last,)).fetchall():
+        last, numbers = rows[-1][0], [n for _, n in rows]
+        if change and not set(numbers) & set(seen):
+            connection.execute(change, (numbers,))
+        seen += numbers
+    return seen
+
+
+@pytest.mark.parametrize("kind", KEYED_TABLES)
+def test_a_sweep_goes_on_behind_a_row_that_has_changed_or_gone(node, kind):
+    with node.connect() as connection:
+        connection.execute(KEYED_TABLES[kind].statements(6))
+        connection.execute("UPDATE t SET v = 1 WHERE n = 2")
+        seen = sweep(connection)
+        assert (sorted(seen), seen[-1]) == ([1, 2, 3, 4, 5, 6], 2)
+        twice = sweep(connection, "UPDATE t SET v = 2 WHERE n = ANY (%s)")
+        assert (twice[:6], sorted(twice[6:])) == (seen, sorted(seen))
+        assert sweep(connection, "DELETE FROM t WHERE n = ANY (%s)") == twice[6:]
+
+
+def test_a_sweep_goes_on_after_the_commit_of_its_own_rows(node):
+    with node.connect() as connection:
+        connection.execute("DROP TABLE IF EXISTS t CASCADE; CREATE TABLE t (n int PRIMARY KEY)")
+        with connection.transaction():
+            for n in (4, 3, 2, 1):
+                connection.execute("INSERT INTO t VALUES (%s)", (n,))
+            last = connection.execute(NEXT, ("(0,0)",)).fetchall()[-1][0]
+        assert [n for _, n in connection.execute(NEXT, (last,))] == [2, 1]
+
+
+@pytest.mark.parametrize("end", ["", "AND ctid < '(9,0)'", "AND ctid < (SELECT '(9,0)'::tid)"])
+def test_pages_without_a_sort_fail_where_the_scan_has_another_order(node, end):
+    page = f"SELECT ctid::text, n FROM t WHERE ctid > '{{}}' {end} LIMIT 1"
+    with node.connect() as connection:
+        connection.execute(KEYED_TABLES["none"].statements(3))
+        assert one(connection, page.format(one(connection, page.format("(0,0)"))[0]))[1] == 2
+        connection.execute("UPDATE t SET v = 1 WHERE n = 1")
+        check_refused(connection, page.format(one(connection, page.format("(0,0)"))[0]))
+
+
+def test_a_bound_fails_once_its_version_is_collected(tmp_path):
+    def is_refused():
+        try:
+            assert [n for _, n in connection.execute(NEXT, (last,))] == [3]
+        except psycopg.errors.FeatureNotSupported:
+            return True
+        connection.execute("UPDATE t SET v = v + 1 WHERE n = 3")
+        return False
+
+    with running(tmp_path, "--gc-ttl-seconds", "1") as node, node.connect() as connection:
+        connection.execute(KEYED_TABLES["none"].statements(3))
+        last = connection.execute(NEXT, ("(0,0)",)).fetchall()[-1][0]
+        connection.execute("DELETE FROM t WHERE n = 2")
+        wait_for(is_refused, 60, "a refusal")
+
+
+def test_duplicates_of_one_commit_have_no_order_unless_their_key_has(node: NodeProcess) -> None:
+    purge = "DELETE FROM {0} a USING {0} b WHERE a.v = b.v AND a.ctid < b.ctid RETURNING a.n"
+    with node.connect() as connection:
+        connection.execute("CREATE TABLE keyed (n int PRIMARY KEY, v int)")
+        connection.execute("CREATE TABLE drawn (id serial PRIMARY KEY, n int, v int)")
+        for table in ("keyed", "drawn"):
+            connection.execute(f"INSERT INTO {table} (n, v) VALUES (2, 0), (1, 0)")
+        check_refused(connection, purge.format("keyed"))
+        assert one(connection, purge.format("drawn")) == (2,)
+
+
+def test_pages_by_ctid_meet_each_row_once(node: NodeProcess) -> None:
+    page = "SELECT ctid::text, id FROM paged WHERE ctid > %s::tid ORDER BY paged.ctid LIMIT 500"
+    with node.connect() as connection:
+        connection.execute("CREATE TABLE paged (id bigint PRIMARY KEY)")
+        connection.execute("INSERT INTO paged SELECT i * 70000 FROM generate_series(-999, 1000) i")
+        last, seen = "(0,0)", []
+        while rows := connection.execute(page, (last,)).fetchall():
+            last = rows[-1][0]
+            seen += [key for _, key in rows]
+        assert seen == [i * 70000 for i in range(-999, 1001)]
+        assert len(connection.execute("SELECT ctid FROM paged", binary=True).fetchall()) == 2000
+        connection.execute("INSERT INTO paged VALUES (1::bigint << 32)")
+        with pytest.raises(psycopg.errors.NumericValueOutOfRange):
+            connection.execute("SELECT ctid FROM paged", binary=True)
+
+
+@pytest.mark.parametrize("kind", KEYED_TABLES)
+def test_ranges_between_ctids_give_each_row_once(node: NodeProcess, kind: str) -> None:
+    tiles = """SELECT min(ctid)::text, max(ctid)::text
+        FROM (SELECT ctid, ntile(4) OVER (ORDER BY ctid) FROM t) s GROUP BY ntile"""
+    between = "SELECT n FROM t WHERE ctid BETWEEN %s::tid AND %s::tid"
+    with node.connect() as connection:
+        connection.execute(KEYED_TABLES[kind].statements(40))
+        parts = [connection.execute(between, ends).fetchall() for ends in query(node, tiles)]
+        assert [len(part) for part in parts] == [10] * 4
+        assert sorted(n for part in parts for (n,) in part) == list(range(1, 41))
+        for ctid, n in query(node, "SELECT ctid::text, n FROM t"):
+            assert query(node, f"SELECT n FROM t WHERE ctid = '{ctid}'") == [(n,)]
+        if kind not in ("inherited", "partitioned_without_key"):
+            plan = query(node, f"EXPLAIN SELECT n FROM t WHERE ctid = '{ctid}'")
+            assert "Index Cond" in str(plan)
