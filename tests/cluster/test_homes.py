@@ -220,6 +220,26 @@ def test_copied_rows_have_the_order_of_their_inserts_or_none(cluster, change):
                 connection.execute(text)
 
 
+def test_a_sweep_across_a_move_is_whole_or_fails(cluster):
+    page = "SELECT ctid::text, n FROM {0} WHERE ctid > %s::tid ORDER BY {0}.ctid"
+    script = "CREATE TABLE t (n int PRIMARY KEY); CREATE TABLE h (LIKE t INCLUDING ALL)"
+    new_database(cluster, "swept", f"{script} WITH (distribution = 'hash')")
+    with (
+        cluster.nodes[1].connect(dbname="swept") as connection,
+        cluster.nodes[2].connect(dbname="swept") as older,
+    ):
+        for n in (3, 2, 1):  # A stamp keeps a row's ctid through a move.
+            connection.execute(f"INSERT INTO t VALUES ({n}) RETURNING ctid")
+            connection.execute(f"INSERT INTO h VALUES ({n})")
+        older.execute("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")
+        bounds = {each: older.execute(page.format(each), ("(0,0)",)).fetchone()[0] for each in "th"}
+        move_homes(cluster.nodes[0], "swept")
+        for reader, table in ((older, "t"), (connection, "h")):
+            assert [n for _, n in reader.execute(page.format(table), (bounds[table],))] == [2, 1]
+        with pytest.raises(psycopg.errors.FeatureNotSupported, match="is not known"):
+            connection.execute(page.format("t"), (bounds["t"],))
+
+
 def test_a_copy_of_a_template_has_homes_of_its_own(cluster):
     new_database(cluster, "model", TENANTS)
     query(cluster.nodes[1], "CREATE DATABASE copied TEMPLATE model")

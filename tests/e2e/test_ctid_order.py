@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+
 import psycopg
 import pytest
 
-from tests.e2e.test_system_columns import check_refused, one
+from tests.e2e.test_system_columns import WAITING, check_refused, one
 from tests.lib.cluster_process import query, wait_for
 from tests.lib.keyed_tables import KEYED_TABLES
 from tests.lib.node_process import NodeProcess, running
@@ -42,6 +44,16 @@ def with_chosen_keys(node: NodeProcess, *, is_one_commit=False) -> psycopg.Conne
         ("SELECT DISTINCT ON (ctid) address FROM mail ORDER BY ctid LIMIT 1", "z"),
         ("SELECT a.address FROM mail a, mail b WHERE (a.k, a.ctid) < (b.k, b.ctid)", "z"),
         ("DELETE FROM mail WHERE ctid > (SELECT ctid FROM mail LIMIT 1) RETURNING address", "a"),
+        *(
+            (f"DELETE FROM mail WHERE ctid {choice} RETURNING address", "a")
+            for choice in (
+                "<> (SELECT min(ctid) FROM (SELECT ctid FROM mail LIMIT 100) s)",
+                "> (SELECT c FROM (SELECT ctid c FROM mail ORDER BY ctid LIMIT 9) s LIMIT 1)",
+                "NOT IN (SELECT ctid FROM mail, generate_series(1, 2) ORDER BY ctid LIMIT 2)",
+                "> (SELECT ctid FROM mail ORDER BY ctid LIMIT 2 - 1)",
+                "> (SELECT ctid FROM mail ORDER BY ctid LIMIT (SELECT 1))",
+            )
+        ),
         (f"{PAGE} DELETE FROM mail USING page WHERE mail.ctid > place RETURNING address", "a"),
         (
             f"""{PAGE} DELETE FROM mail WHERE ctid <>
@@ -178,6 +190,19 @@ def test_a_batch_may_take_any_rows_of_one_commit_unless_it_has_only_one(node):
         assert connection.execute(purge, (2,)).rowcount == 2
 
 
+def test_a_purge_returns_where_its_batch_has_ended(node):
+    purge = """WITH gone AS (DELETE FROM mail WHERE ctid IN (SELECT ctid FROM mail
+        WHERE ctid > %s::tid ORDER BY ctid LIMIT 2) RETURNING ctid) SELECT max(ctid)::text FROM gone"""
+    with with_chosen_keys(node, is_one_commit=True) as connection:
+        assert one(connection, purge, *one(connection, purge, "(0,0)")) == (None,)
+
+
+def test_the_order_after_cluster_is_not_known(node):
+    with with_chosen_keys(node) as connection:
+        connection.execute("CLUSTER mail USING mail_pkey")
+        check_refused(connection, "SELECT address FROM mail ORDER BY ctid")
+
+
 def sweep(connection, change=""):
     """Return the numbers of the rows in the order of the pages, and change each page meanwhile."""
     last, seen = "(0,0)", []
@@ -211,14 +236,67 @@ def test_a_sweep_goes_on_after_the_commit_of_its_own_rows(node):
         assert [n for _, n in connection.execute(NEXT, (last,))] == [2, 1]
 
 
-@pytest.mark.parametrize("end", ["", "AND ctid < '(9,0)'", "AND ctid < (SELECT '(9,0)'::tid)"])
-def test_pages_without_a_sort_fail_where_the_scan_has_another_order(node, end):
-    page = f"SELECT ctid::text, n FROM t WHERE ctid > '{{}}' {end} LIMIT 1"
+def test_pages_without_a_sort_fail_where_the_scan_has_another_order(node):
+    page = "SELECT ctid::text, n FROM t WHERE ctid > '{}' LIMIT 1"
     with node.connect() as connection:
         connection.execute(KEYED_TABLES["none"].statements(3))
         assert one(connection, page.format(one(connection, page.format("(0,0)"))[0]))[1] == 2
         connection.execute("UPDATE t SET v = 1 WHERE n = 1")
-        check_refused(connection, page.format(one(connection, page.format("(0,0)"))[0]))
+        last = one(connection, page.format("(0,0)"))[0]
+        check_refused(connection, page.format(last))
+        for end in ("'(9,0)'", "(SELECT '(9,0)'::tid)"):
+            check_refused(connection, f"SELECT n FROM t WHERE ctid > '{last}' AND ctid < {end}")
+
+
+def test_pages_with_an_end_come_in_the_order_of_the_writes(node):
+    page = "SELECT ctid::text, n FROM t WHERE ctid > %s::tid AND ctid <= %s::tid LIMIT 2"
+    with node.connect() as connection:
+        connection.execute(KEYED_TABLES["none"].statements(4))
+        connection.execute("UPDATE t SET v = 1 WHERE n = 2")
+        last, seen, (end,) = "(0,0)", [], one(connection, "SELECT max(ctid)::text FROM t")
+        while rows := connection.execute(page, (last, end)).fetchall():
+            last, seen = rows[-1][0], seen + [n for _, n in rows]
+        assert seen == [1, 3, 4, 2]
+
+
+def test_ranges_of_pages_need_no_order(node):
+    with with_chosen_keys(node) as connection:
+        connection.execute("CLUSTER mail USING mail_pkey")
+        both = "(SELECT ctid AS c FROM mail UNION ALL SELECT ctid FROM staged) s"
+        count = f"SELECT count(*) FROM {both} WHERE c >= %s::tid AND c < %s::tid"
+        assert one(connection, count, "(0,0)", "(1,0)") == (4,)
+
+
+def test_a_row_that_has_changed_during_a_wait_is_the_last(node):
+    locked = "SELECT array_agg(n ORDER BY c) FROM (SELECT ctid AS c, n FROM t FOR UPDATE) s"
+    query(node, KEYED_TABLES["none"].statements(3))
+    with node.connect() as first, node.connect() as second, ThreadPoolExecutor() as pool:
+        first.execute("BEGIN; UPDATE t SET v = 1 WHERE n = 2")
+        second.execute("BEGIN")
+        waiting = pool.submit(one, second, locked)
+        wait_for(lambda: query(node, WAITING), 30, "a wait")
+        first.execute("COMMIT")
+        assert waiting.result() == ([1, 3, 2],)
+        second.execute("ROLLBACK")
+
+
+@pytest.mark.parametrize(
+    ("grant", "table"),
+    [
+        ("GRANT SELECT ON t TO prober; ALTER TABLE t ENABLE ROW LEVEL SECURITY; {policy}", "t"),
+        ("GRANT SELECT ON t0 TO prober", "t0"),
+    ],
+)
+def test_a_bound_does_not_tell_that_a_hidden_row_exists(node, grant, table):
+    policy = "CREATE POLICY shown ON t USING (tableoid = 't0'::regclass)"
+    with node.connect() as connection, connection.transaction(force_rollback=True):
+        connection.execute(KEYED_TABLES["partitioned"].statements(9))
+        (hidden,) = one(connection, "SELECT ctid::text FROM t1")
+        probe = f"SELECT ctid::text AS place FROM {table} WHERE ctid > '{hidden}' ORDER BY ctid"
+        connection.execute(probe)
+        connection.execute("CREATE ROLE prober; GRANT USAGE ON SCHEMA public TO prober")
+        connection.execute(f"{grant.format(policy=policy)}; SET LOCAL ROLE prober")
+        check_refused(connection, probe)
 
 
 def test_a_bound_fails_once_its_version_is_collected(tmp_path):

@@ -217,6 +217,37 @@ def test_no_write_keeps_a_number_that_is_not_postgresqls(node, statement):
         assert one(connection, "SELECT id FROM counter, stage WHERE counter.xmin = seen") == (1,)
 
 
+@pytest.mark.parametrize(
+    "script",
+    [
+        """CREATE FUNCTION pg_temp.f() RETURNS SETOF bigint LANGUAGE sql
+            AS 'SELECT xmin::text::bigint FROM counter'; SELECT max(v) FROM pg_temp.f() v""",
+        """DO $$DECLARE r record; BEGIN FOR r IN SELECT xmin::text::bigint AS x FROM counter LOOP
+            ASSERT r.x > 0; END LOOP; END$$""",
+        """CREATE FUNCTION pg_temp.n(x xid) RETURNS bigint LANGUAGE plpgsql
+            AS 'BEGIN RETURN x::text::bigint; END'; SELECT max(pg_temp.n(xmin)) FROM counter""",
+        "CREATE TEMP TABLE s AS SELECT xmin AS x FROM counter; SELECT max(age(x)) FROM s",
+        "CREATE TEMP TABLE s AS SELECT xmin AS x FROM counter; SELECT max(x::text::int8) FROM s",
+    ],
+)
+def test_nothing_is_computed_from_an_xmin_in_a_routine_or_a_table(node, script):
+    make_counter(node)
+    for key in range(2, 9):  # One xmin in a hundred is near enough to an id to pass for one.
+        query(node, f"INSERT INTO counter VALUES ({key})")
+    with node.connect() as connection:
+        check_refused(connection, script)
+
+
+def test_a_routine_still_locks_by_xmin_and_computes_with_ids(node):
+    make_counter(node)
+    script = """DO $$DECLARE seen xid; own bigint; BEGIN
+        SELECT xmin INTO seen FROM counter; UPDATE counter SET n = 1 WHERE xmin = seen;
+        SELECT xmin::text::bigint INTO own FROM counter; ASSERT own = txid_current();
+        seen := pg_current_xact_id()::xid; ASSERT age(seen) = 0 AND seen::text::bigint = own; END$$"""
+    query(node, script)
+    assert query(node, "SELECT n FROM counter") == [(1,)]
+
+
 def test_the_xmin_of_an_own_row_is_an_id_that_may_be_stored(node):
     make_counter(node)
     with node.connect() as connection, connection.transaction():

@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 from cluster.ids import FIRST_DATA_GROUP, VSHARD_COUNT
+from cluster.metadata.oracle import pack_timestamp
 from cluster.metadata.reservations import reservations
+from cluster.metadata.routing import MOVES_KEPT_MS
 from cluster.metadata.slots import needed_above
 from nodedb.kv.keys import FIRST_TABLE_STORAGE_ID, TIMESTAMP_MAX
 
@@ -118,10 +120,21 @@ class Routing:
         moved = self._metadata.cluster.moved
         return max((each.until for each in moved if each.vshard in vshards), default=0)
 
-    def arrival_of(self, vshard: int) -> int:
-        """Return the timestamp of a vshard's newest move, or 0."""
-        moved = self._moved.get(vshard) if self.last_cutover else None
-        return moved[-1][0] if moved else 0
+    def arrival_of(self, vshard: int, timestamp: int) -> int:
+        """Return the timestamp of a vshard's newest move up to a timestamp, or 0."""
+        moved = self._moved.get(vshard, ()) if self.last_cutover else ()
+        return max((until for until, _ in moved if until <= timestamp), default=0)
+
+    def copied_until(self, home: int, timestamp: int) -> int:
+        """Return a bound of the moves of a home up to a timestamp; for 0, of the hashed vshards.
+
+        Old moves are forgotten, so any vshard may have had one of those.
+        """
+        if not self.last_cutover:
+            return 0
+        vshards = (home,) if home else [each for each in self._moved if each < VSHARD_COUNT]
+        arrivals = (self.arrival_of(each, timestamp) for each in vshards)
+        return max((self.last_cutover - pack_timestamp(MOVES_KEPT_MS), 0, *arrivals))
 
     def group_of(self, key: bytes, vshard: int, timestamp: int = TIMESTAMP_MAX) -> int:
         """Return the group that has a key, or had it at a timestamp."""

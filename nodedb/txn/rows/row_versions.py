@@ -19,12 +19,13 @@ from cluster import features
 from nodedb.kv.keys import TIMESTAMP_MAX, is_row_key
 from nodedb.kv.reads.row_xmins import Version, version_at, version_in
 from nodedb.storage.codecs.long_values import HasLongValues
-from nodedb.storage.codecs.stamps import stamped, xmin_and_serial
+from nodedb.storage.codecs.stamps import stamped, xmin_and_serial, xmin_of
 from nodedb.txn.buffer.large_buffer import COMMAND, PAYLOAD, VSHARD
 from nodedb.txn.buffer.write_buffer import COMMAND_MAX, COMMAND_STEP
 from nodedb.txn.encoding.table_codec import codec_of, identity_codec
 from nodedb.txn.rows.row_ids import fetch_rowids
 from nodedb.txn.rows.writes.row_locks import renewal_key
+from nodedb.txn.transaction import XID_MASK
 from sql.errors import FeatureNotSupported, SnapshotTooOld, SqlError
 
 if TYPE_CHECKING:
@@ -41,6 +42,8 @@ if TYPE_CHECKING:
 
 _STAMPED_AT_ONCE: Final = 1024
 _AHEAD_MAX: Final = 8192
+_SEARCHED_VERSIONS_MAX: Final = 1000
+_PROVISIONAL_IDS_APART: Final = 1 << 24
 _SERIAL_STEP: Final = 0x9E3779B1
 """It is odd, so the serials of nearby commands differ in their lowest bits too."""
 _SERIAL_STEP_INVERSE: Final = pow(_SERIAL_STEP, -1, 1 << 32)
@@ -96,6 +99,13 @@ class RowVersions:
         if is_kept:
             transaction.stamps_rows = True
         return transaction.xid
+
+    async def may_be_id(self, xid: int) -> bool:
+        """Tell whether an xid may be that of a transaction, or one that monitoring has shown."""
+        transaction = self._store.transaction
+        if abs(xid - (transaction.id & XID_MASK)) < _PROVISIONAL_IDS_APART:
+            return True
+        return await self._store.manager.ids.may_have_drawn(xid, transaction.interrupts)
 
     async def xmin(self, table: Table, clustering: Values, when: Moment) -> int | None:
         """Return the ``xmin`` of one of a row's versions."""
@@ -165,19 +175,25 @@ class RowVersions:
     ) -> tuple[int, int] | None:
         """Do as ``written_at`` for the newest of a row's kept versions whose serial passes a test.
 
-        The search ends at a copy, because the rows had another order before it.
+        The search ends at the last move or rewrite, because the rows had another order before it.
         """
         key, transaction = codec_of(table).rows.key(clustering), self._store.transaction
         for write in self._store.buffer.writes_of(key) if transaction.number else ():
             if write[PAYLOAD] and has_serial(_own_serial(transaction.xid, write[COMMAND])):
                 return TIMESTAMP_MAX, write[COMMAND] // COMMAND_STEP
-        version = await self._committed(table, clustering, key)
+        version, since = await self._committed(table, clustering, key), self.ordered_since(table)
         with suppress(SnapshotTooOld):
-            while version is not None and version[2]:
+            for _ in range(_SEARCHED_VERSIONS_MAX):
+                if version is None or not version[2]:
+                    break
                 xmin, serial, timestamp = version
-                if xmin and has_serial(serial):
+                # Only the new serial of a copy shows that a ctid was read after that event.
+                is_renamed = (
+                    xmin == xmin_of(timestamp) and self.copied_until(table, clustering) == since
+                )
+                if xmin and has_serial(serial) and (timestamp > since or is_renamed):
                     return timestamp, _command_of(xmin, serial)
-                if timestamp <= self.copied_until(table, clustering):
+                if timestamp <= since:
                     break
                 version = await self._earlier(table, clustering, timestamp - 1)
         return None
@@ -254,24 +270,13 @@ class RoutedRowVersions(RowVersions):
     def copied_until(self, table: Table, clustering: Values) -> int:
         """Count the moves of the row's vshard too."""
         vshard = self._routed.row_place(codec_of(table), clustering)[1]
-        arrived = self._routed.router.routing.arrival_of(vshard)
+        arrived = self._routed.router.routing.arrival_of(vshard, self._store.timestamp)
         return max(arrived, super().copied_until(table, clustering))
 
     def ordered_since(self, table: Table) -> int:
-        """Count the moves too: those of the table's home, or else all of them."""
-        routing = self._routed.router.routing
-        arrived = routing.arrival_of(table.home) if table.home else routing.last_cutover
-        return max(arrived, super().ordered_since(table))
-
-    async def find_version(
-        self, table: Table, clustering: Values, has_serial: Callable[[int], bool]
-    ) -> tuple[int, int] | None:
-        """Leave out a version that a move of other rows may have given another place."""
-        found = await super().find_version(table, clustering, has_serial)
-        is_overtaken = (
-            found and not table.home and found[0] <= self._routed.router.routing.last_cutover
-        )
-        return None if is_overtaken else found
+        """Count the moves too that the statement's snapshot has seen."""
+        moved = self._routed.router.routing.copied_until(table.home, self._store.timestamp)
+        return max(moved, super().ordered_since(table))
 
     async def _earlier(self, table: Table, clustering: Values, timestamp: int) -> Version | None:
         place = self._routed.row_place(codec_of(table), clustering)

@@ -141,7 +141,11 @@ def _of_written(state: BindState, level: Scope, item: Item, name: str, span: Spa
     if len(columns) == len(table.columns):
         return _call(function, table, columns, item.alias, name, span)
     if name != "ctid" or not calls.lends_ctids(table):
-        raise FeatureNotSupported("cannot retrieve a system column in this context", span=span)
+        raise FeatureNotSupported(
+            "cannot retrieve a system column in this context",
+            hint="Return the row's key, or write to the partition itself.",
+            span=span,
+        )
     origin = ColumnVar(columns[len(table.columns)].id, OID, name=name, span=span)
     args = origin, _member_key(state, item, origin)
     return CallExpr(calls.of_member(function), args, function.return_type, span=span)

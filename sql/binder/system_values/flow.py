@@ -37,6 +37,9 @@ class PlanFacts:
         self.lockers: dict[b.Scan, int] = {}
         """For each of those, the ``id`` of the node that locks it."""
         self.definitions: dict[int, b.CteDefinition] = {}
+        self.scan_sorts: dict[int, b.SortPlan] = {}
+        """The sorts that a pass has put above scans, by the ``id`` of their input. Later passes
+        take the same ones, so that their columns stay."""
         self._copies: dict[int, list[b.OutputColumn]] = {}
         for node in walk(plan):
             if isinstance(node, b.TableScan | b.HierarchyScan):
@@ -89,7 +92,11 @@ class ValueFlow:
         """What the pass before has found."""
         self.found = Findings(dict(known.columns))
         self.paged: set[CtidSource] = set()
-        """The ctids of which a sort further down has made a page or a batch."""
+        """The ctids of which a sort further down has made a page of a sweep."""
+        self.batched: set[CtidSource] = set()
+        """Likewise for the batch of a purge or a claim."""
+        self.negations = 0
+        """How many NOTs enclose the node that is visited."""
         self.tiled: set[CtidSource] = set()
         """The ctids that ``ntile`` has divided."""
         self.page_ends: set[int] = set()

@@ -79,7 +79,8 @@ def _all(tests: Sequence[BoundExpr]) -> BoundExpr:
     return tests[0] if len(tests) == 1 else BoolExpr("and", tuple(tests), BOOL)
 
 
-def _may_repeat(value: BoundExpr) -> bool:
+def may_repeat(value: BoundExpr) -> bool:
+    """Tell whether a value may be computed twice."""
     return not any(
         type(node) is SubqueryExpr
         or ((function := called_function(node)) is not None and function.volatility == "volatile")
@@ -105,7 +106,7 @@ def _repeatable(state: BindState, value: BoundExpr) -> BoundExpr | None:
 
     done: BoundExpr = transform(value, share)
     rest = transform(done, lambda node: Const(None, node.type) if node in shared else None)
-    return done if _may_repeat(rest) else None
+    return done if may_repeat(rest) else None
 
 
 def _equal(flow: ValueFlow, condition: CallExpr, side: int) -> BoundExpr | None:
@@ -120,7 +121,7 @@ def _equal(flow: ValueFlow, condition: CallExpr, side: int) -> BoundExpr | None:
         make_operator(state, EQUALS, column, _part(state.catalog, address, place, value), NO_SPAN)
         for place, column in enumerate(address.args[1:])
     ]
-    return _all([*tests, replace(condition, args=(ctid, other if _may_repeat(other) else value))])
+    return _all([*tests, replace(condition, args=(ctid, other if may_repeat(other) else value))])
 
 
 def _bounded(flow: ValueFlow, condition: CallExpr, comparison: str) -> BoundExpr | None:
@@ -129,12 +130,12 @@ def _bounded(flow: ValueFlow, condition: CallExpr, comparison: str) -> BoundExpr
     address = flow.address(ctid)
     if type(address) is not CallExpr or address.function not in calls.forms_of(calls.ADDRESS):
         return None
-    bound = given if _may_repeat(given) else _repeatable(flow.state, given)
+    bound = given if may_repeat(given) else _repeatable(flow.state, given)
     if bound is None:
         return None
     condition = replace(condition, args=(root, ctid, rank, bound, given_rank))
     is_page = CallExpr(write_order.ROW_ON_PAGE, (bound, address.args[1]), BOOL)
-    leaves_rows = CallExpr(write_order.LEAVES_ROWS[comparison], (bound,), BOOL)
+    leaves_rows = CallExpr(write_order.LEAVES_ROWS[comparison], (root, bound), BOOL)
     return _all([leaves_rows, BoolExpr("or", (is_page, condition), BOOL)])
 
 

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Final
 from sql.binder import bound as b
 from sql.binder.state import var_of
 from sql.binder.system_values.flow import is_correlated
-from sql.binder.system_values.sources import is_unrenewed, of_row, root_of, tables_of
+from sql.binder.system_values.sources import rank_in_row, root_of, tables_of, unless_renewed
 from sql.catalog.descriptor import Sequence as SequenceDescriptor
 from sql.catalog.keys import has_rowid, row_identity
 from sql.functions.columns import write_order, write_ranks
 from sql.functions.columns.row_addresses import is_page
 from sql.functions.columns.system_columns import integer_key
-from sql.types.catalog import BOOL, BYTEA, TID
+from sql.types.catalog import BOOL, BYTEA, OID, TID
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -28,10 +28,10 @@ if TYPE_CHECKING:
     from sql.binder.system_values.flow import ValueFlow
     from sql.binder.system_values.marks import CtidSource, Mark
     from sql.catalog.descriptor import Table
-    from sql.functions.registry import AggregateFunction
+    from sql.functions.registry import AggregateFunction, Function
 
 _FLIPPED: Final = {"<": ">", "<=": ">=", ">": "<", ">=": "<="}
-_NO_RANK: Final = b.Const(write_order.NO_RANK, BYTEA)
+_NO_RANK: Final = b.Const(write_ranks.NO_RANK, BYTEA)
 
 
 def is_ctid(mark: Mark | None, value: b.BoundExpr) -> bool:
@@ -80,20 +80,13 @@ def roots(sources: Iterable[CtidSource]) -> set[int]:
     return {source.root_id for source in sources}
 
 
-def _of_one_table(flow: ValueFlow, ctid: b.BoundExpr, mark: Mark) -> tuple[b.Const, b.BoundExpr]:
-    """Return the hierarchy of some ctids, and one of them, which fails if there are several."""
-    if len(roots(mark.sources)) > 1:
-        ctid = flow.refusing(ctid, "ordering the rows of different tables by")
-    return root_of(next(iter(mark.sources))), ctid
-
-
-def _rank_in_row(flow: ValueFlow, ctid: b.BoundExpr) -> b.BoundExpr | None:
+def _rank_in_row(flow: ValueFlow, ctid: b.BoundExpr, function: Function) -> b.BoundExpr | None:
     """Return the rank of a ctid that is read from its row."""
     mark = flow.mark(ctid)
     if mark is None or not is_ctid(mark, ctid) or flow.address(ctid) is flow.bare(ctid):
         return None
-    scan = next(iter(mark.sources)).scan
-    return None if scan is None else of_row(write_ranks.WRITE_RANK, scan)
+    source = next(iter(mark.sources))
+    return None if source.scan is None else rank_in_row(flow, source, function)
 
 
 def with_ranks(flow: ValueFlow, rows: b.LogicalPlan, keys: Iterable[b.SortItem]) -> b.LogicalPlan:
@@ -102,7 +95,10 @@ def with_ranks(flow: ValueFlow, rows: b.LogicalPlan, keys: Iterable[b.SortItem])
         return rows
     ids = {getattr(key.expression, "id", 0) for key in keys}
     for column, value in zip(rows.columns, rows.expressions, strict=True):
-        if column.id in ids and (found := _rank_in_row(flow, value)) is not None:
+        if (
+            column.id in ids
+            and (found := _rank_in_row(flow, value, write_ranks.WRITE_RANK)) is not None
+        ):
             added = flow.rank_columns[column.id] = flow.state.plan_columns.new("rank", BYTEA)
             rows = replace(
                 rows, expressions=(*rows.expressions, found), columns=(*rows.columns, added)
@@ -110,33 +106,33 @@ def with_ranks(flow: ValueFlow, rows: b.LogicalPlan, keys: Iterable[b.SortItem])
     return rows
 
 
-def _rank_at_hand(flow: ValueFlow, ctid: b.BoundExpr) -> b.BoundExpr:
-    """Return a ctid's rank, unless that has to be remembered or looked up."""
-    if type(ctid) is b.ColumnVar and ctid.id in flow.rank_columns:
-        return var_of(flow.rank_columns.pop(ctid.id))  # The column ends at its sort.
-    if (found := _rank_in_row(flow, ctid)) is not None:
-        return found
-    if (mark := flow.mark(ctid)) is not None:
-        flow.found.ranked |= mark.sources
-    return _NO_RANK
-
-
 def rank(flow: ValueFlow, ctid: b.BoundExpr, mark: Mark) -> b.BoundExpr:
     """Return when a ctid's row was written; that fails for the rows of different tables."""
-    if (found := _rank_at_hand(flow, ctid)) is not _NO_RANK:
+    if type(ctid) is b.ColumnVar and ctid.id in flow.rank_columns:
+        return var_of(flow.rank_columns.pop(ctid.id))  # The column ends at its sort.
+    if (found := _rank_in_row(flow, ctid, write_ranks.WRITE_RANK)) is not None:
         return found
-    return b.CallExpr(write_ranks.RANK_OF, _of_one_table(flow, ctid, mark), BYTEA)
+    if len(roots(mark.sources)) > 1:
+        ctid = flow.refusing(ctid, "ordering the rows of different tables by")
+    flow.found.ranked |= mark.sources
+    return b.CallExpr(write_ranks.RANK_OF, (root_of(next(iter(mark.sources))), ctid), BYTEA)
 
 
-def _rechecked_rank(flow: ValueFlow, ctid: b.BoundExpr) -> b.BoundExpr:
-    """Return a rank by which a row that has changed during a wait is the last one."""
-    found, mark = _rank_at_hand(flow, ctid), flow.mark(ctid)
-    for source in mark.direct if mark else ():
-        if (unchanged := is_unrenewed(flow, source)) is not None:
-            test = b.BoolExpr("not", (unchanged,), BOOL)
-            last = b.Const(write_ranks.LAST_RANK, BYTEA)
-            found = b.CaseExpr(None, ((test, last),), found, BYTEA)
+def _rank_at_hand(flow: ValueFlow, tid: b.BoundExpr) -> b.BoundExpr:
+    """Return a rank for a comparison, which looks it up if there is none and it needs one."""
+    if (found := _rank_in_row(flow, tid, write_ranks.RANK_IF_KNOWN)) is not None:
+        return found
+    found = _NO_RANK
+    if (mark := flow.mark(tid)) is not None:
+        flow.found.ranked |= mark.sources
+        for source in mark.direct:
+            found = unless_renewed(flow, source, found)
     return found
+
+
+def _root(mark: Mark) -> b.Const:
+    """Return the argument that names the hierarchy of some ctids, which is 0 for several."""
+    return root_of(next(iter(mark.sources))) if len(roots(mark.sources)) == 1 else b.Const(0, OID)
 
 
 def _is_page(value: b.BoundExpr) -> bool:
@@ -146,21 +142,26 @@ def _is_page(value: b.BoundExpr) -> bool:
 def _is_end_of_page(flow: ValueFlow, ctid: b.BoundExpr) -> bool:
     """Tell whether a ctid is a single one that a query has picked to end a page or a tile."""
     mark = flow.mark(ctid)
-    if mark is None or not mark.sources <= flow.paged:
+    if mark is None:
         return False
-    if type(ctid) is b.SubqueryExpr:
-        return not is_correlated(ctid.plan)
-    return not flow.page_ends.isdisjoint(mark.makers)
+    if type(ctid) is b.SubqueryExpr and is_correlated(ctid.plan):
+        return False
+    is_of_page = type(ctid) is b.SubqueryExpr and mark.sources <= flow.paged
+    return is_of_page or not flow.page_ends.isdisjoint(mark.makers)
 
 
-def _use_of_bound(flow: ValueFlow, mark: Mark, bound: b.BoundExpr, name: str) -> write_order.Use:
+def use_of_bounds(flow: ValueFlow, mark: Mark) -> write_order.Use:
+    """Tell what the statement's bounds on some ctids are for."""
+    ends = {end for root, end in flow.known.ends if root in roots(mark.sources)}
+    return "sweep" if "sorted" in ends else "range" if ends >= {"<", ">"} else "resumption"
+
+
+def _note_bound(flow: ValueFlow, mark: Mark, name: str) -> write_order.Use:
     """Note that a ctid is compared with a tid from outside the statement, and tell what for."""
     flow.found.probed |= mark.sources
     flow.found.bounded |= mark.sources
-    if not _is_page(bound):
-        flow.found.ends.update((root, name[0]) for root in roots(mark.sources))
-    ends = {end for root, end in flow.known.ends if root in roots(mark.sources)}
-    return "sweep" if "sorted" in ends else "range" if ends >= {"<", ">"} else "resumption"
+    flow.found.ends.update((root, name[0]) for root in roots(mark.sources))
+    return use_of_bounds(flow, mark)
 
 
 def _comparison(
@@ -171,13 +172,12 @@ def _comparison(
     assert mark is not None
     use: write_order.Use = "choice"
     if flow.mark(right) is None:
-        use = _use_of_bound(flow, mark, right, name)
+        use = _note_bound(flow, mark, name)
     elif _is_end_of_page(flow, left) or _is_end_of_page(flow, right):
         use = "sweep"
     comparison = write_order.Comparison(name, use, has_ordered_keys(flow, mark))
-    root, ctid = _of_one_table(flow, left, mark)
-    other = flow.bare(right), _rechecked_rank(flow, right)
-    return comparison, (root, flow.bare(ctid), _rechecked_rank(flow, left), *other)
+    pairs = ((flow.bare(each), _rank_at_hand(flow, each)) for each in (left, right))
+    return comparison, (_root(mark), *(each for pair in pairs for each in pair))
 
 
 def compared(flow: ValueFlow, call: b.CallExpr, name: str) -> b.BoundExpr:
@@ -188,8 +188,8 @@ def compared(flow: ValueFlow, call: b.CallExpr, name: str) -> b.BoundExpr:
     mark = flow.mark(left)
     assert mark is not None
     if _is_page(right):  # All rows are on one side of a page, so no version is looked up.
-        comparison = write_order.Comparison(name, _use_of_bound(flow, mark, right, name), False)  # noqa: FBT003
-        root = root_of(next(iter(mark.sources)))
+        comparison = write_order.Comparison(name, _note_bound(flow, mark, name), False)  # noqa: FBT003
+        root = _root(mark)
         args: tuple[b.BoundExpr, ...] = (root, flow.address(left), _NO_RANK, right, _NO_RANK)
     else:
         comparison, args = _comparison(flow, left, right, name)
@@ -221,6 +221,11 @@ def extreme(
     assert mark is not None
     is_whole = whole is not None and not is_correlated(whole)
     is_end = mark.sources <= (flow.paged if is_whole else flow.tiled)
+    if is_whole and name == "max":  # A purge may use or return the far end of its batch.
+        is_returned = maker in flow.known.shown_makers and roots(mark.sources) <= roots(
+            flow.batched
+        )
+        is_end = is_end or is_returned or mark.sources <= flow.batched
     if is_end:
         flow.page_ends.add(maker)
     minds_ties = not (is_end or has_ordered_keys(flow, mark))

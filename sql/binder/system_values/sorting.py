@@ -9,14 +9,18 @@ from sql.binder import bound as b
 from sql.binder.state import var_of
 from sql.binder.system_values import ordering
 from sql.binder.system_values.flow import is_correlated
+from sql.binder.system_values.key_lookups import may_repeat
+from sql.binder.system_values.marks import Mark
+from sql.binder.system_values.sources import of_row
 from sql.functions.columns import write_order
-from sql.types.catalog import BOOL, INT8
+from sql.functions.columns.system_columns import CTID
+from sql.types.catalog import BOOL, INT8, TID
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.binder.system_values.flow import ValueFlow
-    from sql.binder.system_values.marks import CtidSource, Mark
+    from sql.binder.system_values.marks import CtidSource
 
 _ABOVE_SORT: Final = (b.LimitPlan, b.LockPlan, b.DistinctPlan)
 _ORDERING: Final = "ordering rows by"
@@ -109,15 +113,40 @@ def without_ties(flow: ValueFlow, rows: b.LogicalPlan, ties: Sequence[Tie]) -> b
 
 
 def _as_scanned(flow: ValueFlow, rows: b.LogicalPlan) -> b.LogicalPlan:
-    """Sort the input of a LIMIT as PostgreSQL scans it, if a later step orders its ctids.
+    """Sort the input of a LIMIT as PostgreSQL scans it, if its ctids are ordered later.
 
     Otherwise ``ctid <= (SELECT max(ctid) FROM (SELECT ctid FROM t LIMIT 10) s)`` takes more rows.
     """
-    for value in map(var_of, rows.columns):
-        mark = flow.known.columns.get(value.id)
-        if mark and ordering.is_ctid(mark, value) and mark.sources <= flow.known.ranked:
-            return b.SortPlan(rows, (b.SortItem(value),))
-    return rows
+    scan, known = rows, flow.known
+    while isinstance(scan, b.ProjectPlan | b.FilterPlan):
+        scan = scan.input
+    mark = Mark("ctid", frozenset(s for s in known.ranked | known.bounded if s.scan is scan))
+    is_page = _is_sweep(flow, mark) and ordering.use_of_bounds(flow, mark) != "resumption"
+    is_ordered = mark.sources and (is_page or mark.sources <= known.ranked)
+    if not (
+        is_ordered
+        and type(rows) is b.ProjectPlan
+        and isinstance(scan, b.TableScan | b.HierarchyScan)
+    ):
+        return rows
+    if id(rows) not in flow.facts.scan_sorts:
+        wider = _with_ctids(flow, rows, scan)
+        flow.facts.scan_sorts[id(rows)] = b.SortPlan(
+            wider, (b.SortItem(var_of(wider.columns[-1])),)
+        )
+    return flow.facts.scan_sorts[id(rows)]
+
+
+def _with_ctids(flow: ValueFlow, rows: b.LogicalPlan, scan: b.Scan) -> b.LogicalPlan:
+    """Add a last column with a scan's ctids to each projection above the scan."""
+    if type(rows) is b.FilterPlan:
+        return replace(rows, input=_with_ctids(flow, rows.input, scan))
+    if type(rows) is not b.ProjectPlan:
+        return rows
+    below = _with_ctids(flow, rows.input, scan)
+    ctid = of_row(CTID, scan) if below.columns == scan.columns else var_of(below.columns[-1])
+    column = flow.state.plan_columns.new("ctid", TID)
+    return b.ProjectPlan(below, (*rows.expressions, ctid), (*rows.columns, column))
 
 
 def sorted_rows(flow: ValueFlow, top: Any) -> b.LogicalPlan:
@@ -127,7 +156,7 @@ def sorted_rows(flow: ValueFlow, top: Any) -> b.LogicalPlan:
     while type(sort) in _ABOVE_SORT and type(sort) not in steps:
         steps[type(sort)] = sort
         sort = sort.input
-    if b.LimitPlan in steps and b.DistinctPlan not in steps and _is_plain_scan(sort):
+    if b.LimitPlan in steps and b.DistinctPlan not in steps:
         sort = _as_scanned(flow, sort)
     checks: list[b.BoundExpr] = []
     if type(sort) is b.SortPlan:
@@ -143,13 +172,6 @@ def sorted_rows(flow: ValueFlow, top: Any) -> b.LogicalPlan:
             )
             rows = replace(rows, limit=limit, offset=offset)
     return _checked(rows, checks, top.columns)
-
-
-def _is_plain_scan(rows: b.LogicalPlan) -> bool:
-    """Tell whether rows come in the order of one table."""
-    while isinstance(rows, b.ProjectPlan | b.FilterPlan):
-        rows = rows.input
-    return isinstance(rows, b.TableScan | b.HierarchyScan)
 
 
 def _sort(
@@ -175,7 +197,7 @@ def _sort(
         keys[:count] = sort_keys(flow, keys[:count], (), None, [] if limit is None else ties)
     done, size = (*keys[:count], *done), None
     if is_page and limit is not None and _is_batch(flow, sort, limit, marked[0]):
-        flow.paged |= {each for key in marked for each in _sources(flow, key.expression)}
+        flow.batched |= {each for key in marked for each in _sources(flow, key.expression)}
         size = None if b.LockPlan in steps else _size_if_maybe_one(limit.limit)
         ties = [] if size is None else ties
     if b.LockPlan in steps:  # No window can look for ties below a lock.
@@ -197,12 +219,13 @@ def _is_sortable(flow: ValueFlow, value: b.BoundExpr) -> bool:
 
 def _is_batch(flow: ValueFlow, sort: b.SortPlan, limit: b.LimitPlan, key: b.SortItem) -> bool:
     """Tell whether a purge or a claim takes the next rows, of which any will do."""
-    is_next = limit.offset is None and not key.descending
+    is_next = limit.offset is None and not key.descending and not flow.negations
     return is_next and bool(flow.facts.locked) and not is_correlated(sort)
 
 
 def _size_if_maybe_one(limit: b.BoundExpr | None) -> b.BoundExpr | None:
-    """Return a LIMIT that is 1 or a parameter. A batch of one row is a choice among the rows."""
+    """Return a LIMIT that may be 1. A batch of one row is a choice among the rows."""
     size = limit.operand if type(limit) is b.CastExpr else limit
-    is_one = type(size) is b.Const and size.value == 1
-    return limit if is_one or type(size) is b.ParameterRef else None
+    if limit is None or (type(size) is b.Const and size.value != 1):
+        return None
+    return limit if may_repeat(limit) else b.Const(1, INT8)

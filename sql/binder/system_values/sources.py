@@ -14,7 +14,7 @@ from sql.catalog.keys import has_rowid, row_identity
 from sql.functions.columns import given_ctids, shown_ctids, write_ranks
 from sql.functions.columns import system_columns as calls
 from sql.span import NO_SPAN
-from sql.types.catalog import BOOL, OID, TID
+from sql.types.catalog import BOOL, BYTEA, OID, TID
 
 if TYPE_CHECKING:
     from sql.binder.system_values.flow import ValueFlow
@@ -35,6 +35,20 @@ def is_unrenewed(flow: ValueFlow, source: CtidSource) -> b.CallExpr | None:
     """Return the test that a source's row has not changed during a wait, if it is locked."""
     when = source.scan and flow.facts.locked.get(source.scan)
     return of_row(calls.IS_UNRENEWED[when], source.scan) if source.scan and when else None
+
+
+def unless_renewed(flow: ValueFlow, source: CtidSource, rank: b.BoundExpr) -> b.BoundExpr:
+    """Return a rank by which a row that has changed during a wait is the last one."""
+    if (unchanged := is_unrenewed(flow, source)) is None:
+        return rank
+    test = b.BoolExpr("not", (unchanged,), BOOL)
+    return b.CaseExpr(None, ((test, b.Const(write_ranks.LAST_RANK, BYTEA)),), rank, BYTEA)
+
+
+def rank_in_row(flow: ValueFlow, source: CtidSource, function: Function) -> b.BoundExpr:
+    """Return when the row of a source's scan was written."""
+    assert source.scan is not None
+    return unless_renewed(flow, source, of_row(function, source.scan))
 
 
 def root_of(source: CtidSource) -> b.Const:
@@ -118,7 +132,7 @@ def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr
         value, address = (_guarded(flow, each, table, source) for each in (value, address))
     flow.note_address(bare := value, address)
     if scan is not None and source in known.ranked:
-        args = root_of(source), value, of_row(write_ranks.WRITE_RANK, scan)
+        args = root_of(source), value, rank_in_row(flow, source, write_ranks.RANK_IF_KNOWN)
         value = b.CallExpr(write_ranks.REMEMBERED, args, TID)
     if source in known.shown:
         value = b.CallExpr(shown_ctids.SHOWN, (value,), TID)

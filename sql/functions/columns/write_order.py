@@ -15,7 +15,7 @@ from sql.functions.columns import row_addresses as addresses
 from sql.functions.columns.system_columns import stable_function
 from sql.functions.columns.write_ranks import rank_of, unknown_order
 from sql.functions.registry import AggregateFunction, Function
-from sql.types.catalog import ANY, BOOL, BYTEA, INT8, TID
+from sql.types.catalog import ANY, BOOL, BYTEA, INT8, OID, TID
 from sql.types.weak_cache import weak_cache
 
 if TYPE_CHECKING:
@@ -29,13 +29,11 @@ Use = Literal["choice", "sweep", "range", "resumption"]
 table, and a *range* has two ends, so both may put tied rows into any fixed order. A *resumption*
 has one bound and no sort: the bound may be the last row of a scan, which has the order of the keys.
 """
-NO_RANK: Final = b""
-"""Given in place of a rank, it has the rank looked up."""
 LEVEL: Final = (0, 1)
 """What ``position`` returns for equal ctids."""
 _HOLDS: Final = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 _OPEN_RANGE: Final = object()
-"""It is in a statement's cache if a range ends at a page, and so has only one row as a bound."""
+"""With a hierarchy's id, it is in a statement's cache if a range ends at a page."""
 
 
 def _tie() -> FeatureNotSupported:
@@ -70,19 +68,19 @@ def self_ordered(sql_type: SqlType) -> Function:
         if not (is_tid or is_array) or not all(map(addresses.is_page, tids)):
             raise unknown_order(
                 "A ctid that was stored or passed on does not tell when its row was written.",
-                "Order the ctids in the statement that reads them, or store the rows' keys.",
+                "Order the ctids in the statement that reads them, and store their row_number().",
             )
         return value
 
     return Function(0, "ordered", (sql_type,), sql_type, check, volatility="stable")
 
 
-def _leaves_rows(name: str, context: ExecutionContext, bound: Tid) -> bool:
+def _leaves_rows(name: str, context: ExecutionContext, root_id: int, bound: Tid) -> bool:
     if not addresses.is_page(bound):
         return True
     addresses.refuse_split_page(bound, is_after=name in ("<=", ">"))
     if name[0] == "<":
-        context.cache[_OPEN_RANGE] = True
+        context.cache[_OPEN_RANGE, root_id] = True
     return bool(_HOLDS[name](addresses.side_of_rows(bound), 0))
 
 
@@ -90,7 +88,7 @@ LEAVES_ROWS: Final = {
     name: Function(
         0,
         f"any_ctid_{holds.__name__}",
-        (TID,),
+        (OID, TID),
         BOOL,
         partial(_leaves_rows, name),
         volatility="stable",
@@ -98,7 +96,7 @@ LEAVES_ROWS: Final = {
     )
     for name, holds in _HOLDS.items()
 }
-"""``f(bound)``: false where a comparison with that bound holds for no row of any table."""
+"""``f(root table id, bound)``: false where a comparison with that bound holds for no row."""
 ROW_ON_PAGE: Final = Function(
     0, "is_page", (TID, ANY), BOOL, lambda bound, _key: addresses.is_page(bound)
 )
@@ -116,7 +114,7 @@ class Comparison(NamedTuple):
         """Compare; ``args`` are a ctid, its rank, another tid and its rank."""
         left, _, right, _ = args
         if not addresses.is_page(left) and addresses.is_page(right):
-            return _leaves_rows(self.name, context, right)
+            return _leaves_rows(self.name, context, root_id, right)
         return bool(_HOLDS[self.name](await self._side(context, root_id, *args), 0))
 
     async def position(self, context: ExecutionContext, root_id: int, *args: Datum) -> Tid:
@@ -132,12 +130,14 @@ class Comparison(NamedTuple):
         left, left_rank, right, right_rank = args
         if left == right:
             return 0
+        if not root_id:
+            raise unknown_order("They are rows of different tables.")
         left_rank = left_rank or await rank_of(context, root_id, left)
         right_rank = right_rank or await rank_of(context, root_id, right)
         is_later = (left_rank, left) > (right_rank, right)
         if self.use == "choice" and left_rank == right_rank and not self.has_ordered_keys:
             raise _tie()
-        is_open = self.use == "range" and _OPEN_RANGE in context.cache
+        is_open = self.use == "range" and (_OPEN_RANGE, root_id) in context.cache
         is_resumed = (self.use == "resumption" or is_open) and not addresses.is_page(right)
         if is_resumed and not (self.has_ordered_keys and is_later == (left > right)):
             raise unknown_order(

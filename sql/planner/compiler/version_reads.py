@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from sql.binder import bound as b
 from sql.functions.columns import system_columns as calls
-from sql.functions.columns.write_ranks import WRITE_RANK
+from sql.functions.columns.write_ranks import RANK_IF_KNOWN, WRITE_RANK
 from sql.planner.walk import walk
 
 if TYPE_CHECKING:
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from sql.types.base import Row
 
 _READING: Final = calls.forms_of(
-    *(calls.XMIN, calls.CTID, WRITE_RANK),
+    *(calls.XMIN, calls.CTID, WRITE_RANK, RANK_IF_KNOWN),
     *calls.LOCKED_XMIN.values(),
     *calls.LOCKED_CTID.values(),
 )
