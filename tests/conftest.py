@@ -1,5 +1,6 @@
 """What holds for all tests: the options that choose them, their server, and their clean-up."""
 
+import fcntl
 import functools
 import gc
 import os
@@ -19,6 +20,7 @@ from tests.lib.budget import Budget
 from tests.lib.costs import CostRecorder
 from tests.lib.no_skips import NoSkips
 from tests.lib.node_process import PSQL, NodeProcess, SqlServer, fork_nodes
+from tests.lib.releases import unpack
 
 # With Python's own thresholds, and a heap that holds every test, more than a third of the time of
 # the tests that run in this process goes to the collector.
@@ -208,6 +210,35 @@ def unforked(monkeypatch: pytest.MonkeyPatch) -> None:
 def needs_psql() -> None:
     if PSQL is None:
         pytest.skip("psql is not installed")
+
+
+# Earlier releases
+
+
+@pytest.fixture(scope="session")
+def releases_folder(pytestconfig, tmp_path_factory):
+    """All workers of a run share it, because compiling a release takes longer than most tests."""
+    base = tmp_path_factory.getbasetemp()
+    folder = (base.parent if hasattr(pytestconfig, "workerinput") else base) / "releases"
+    folder.mkdir(exist_ok=True)
+    return folder
+
+
+@pytest.fixture(scope="session")
+def release(releases_folder):
+    """``release(commit)`` is the environment that runs a commit. No test may change its files."""
+
+    @functools.cache
+    def environment_of(commit):
+        folder = releases_folder / commit
+        with folder.with_suffix(".lock").open("w") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            if not (done := folder.with_suffix(".done")).exists():
+                unpack(commit, folder)
+                done.touch()
+        return {"PYTHONPATH": str(folder)}
+
+    return environment_of
 
 
 # Disk space

@@ -151,6 +151,7 @@ def test_rails_loads_fixtures(node: NodeProcess, tmp_path: Path) -> None:
 
 
 @pytest.mark.timeout(900)
+@pytest.mark.soak
 @needs("mlflow")
 def test_mlflow_migrates(node: NodeProcess, tmp_path: Path) -> None:
     uri = url(node, "postgresql+psycopg2")
@@ -162,6 +163,7 @@ def test_mlflow_migrates(node: NodeProcess, tmp_path: Path) -> None:
 
 
 @pytest.mark.timeout(1800)
+@pytest.mark.soak
 @needs("superset")
 def test_superset_migrates(node: NodeProcess, tmp_path: Path) -> None:
     settings = f"SECRET_KEY = 'for this test'\nSQLALCHEMY_DATABASE_URI = {url(node)!r}\n"

@@ -11,8 +11,7 @@ from typing import TYPE_CHECKING
 import pytest
 
 from tests.lib.cluster_process import ClusterProcess, http, query, running_cluster, wait_sparingly
-from tests.lib.forked_commands import run_forked
-from tests.lib.node_process import NodeFailed, NodeProcess
+from tests.lib.node_process import NodeFailed, NodeProcess, run_to_end
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -144,13 +143,13 @@ def test_a_node_that_is_lost_is_forgotten_and_replaced(cluster: ClusterProcess) 
     node_id = cluster.node_ids()[2]
     url = f"postgresql://nodedb@{keeper.host}:{keeper.port}/nodedb"
     forget = ["node", "forget", str(node_id), "--url", url]
-    done = run_forked(forget)
+    done = run_to_end(forget)
     assert done.returncode == 1
     assert f"node {node_id} is alive" in done.stderr
     lost.kill()
     wait_sparingly(lambda: liveness(keeper, node_id) == "dead", 30, "its death")
     for _ in range(2):
-        done = run_forked(forget)
+        done = run_to_end(forget)
         assert (done.returncode, done.stderr) == (0, "")
     assert liveness(keeper, node_id) == ""
     query(keeper, "INSERT INTO kept VALUES (0)")
@@ -192,7 +191,7 @@ def liveness(node: NodeProcess, node_id: int) -> str:
 
 
 def test_a_malformed_seed_stops_the_start(tmp_path: Path) -> None:
-    done = run_forked(
+    done = run_to_end(
         ["start", "--store", str(tmp_path / "s"), "--insecure", "--join", "localhost:x,a:1"]
     )
     assert done.returncode == 2
@@ -200,7 +199,7 @@ def test_a_malformed_seed_stops_the_start(tmp_path: Path) -> None:
 
 
 def test_start_fails_and_names_each_seed_if_none_answers(tmp_path: Path) -> None:
-    done = run_forked(
+    done = run_to_end(
         [
             *("start", "--store", str(tmp_path / "s"), "--insecure"),
             *("--sql-addr", "127.0.0.1:0", "--http-addr", "127.0.0.1:0"),

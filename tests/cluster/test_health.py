@@ -20,7 +20,7 @@ from tests.lib.cluster_process import (
     wait_sparingly,
     wait_until_closed,
 )
-from tests.lib.releases import RELEASES, unpack
+from tests.lib.releases import RELEASES
 from tests.lib.small_disk import small_disk
 from tests.lib.watching import SECONDS, alerted, events, fresh_table, metric, shown, waiting
 
@@ -272,8 +272,8 @@ def test_a_leader_whose_disk_is_nearly_full(tmp_path: Path, groups: str) -> None
             print(cluster.logs())
 
 
-def test_amid_an_upgrade_older_nodes_are_not_taken_for_dead(tmp_path: Path) -> None:
-    old = unpack(RELEASES[-1], tmp_path / "old")
+def test_amid_an_upgrade_older_nodes_are_not_taken_for_dead(tmp_path: Path, release) -> None:
+    old = release(RELEASES[-1])
     with running_cluster(tmp_path, environment=old) as cluster:
         node = cluster.nodes[0]
         assert node.stop() == 0

@@ -23,9 +23,8 @@ from tests.lib.cluster_process import (
     wait_for,
     wait_sparingly,
 )
-from tests.lib.forked_commands import run_forked
 from tests.lib.forwarding import home_leader
-from tests.lib.node_process import NodeProcess
+from tests.lib.node_process import NodeProcess, run_to_end
 
 READY_AGAIN_SECONDS = 15.0
 
@@ -85,16 +84,16 @@ def test_every_node_tells_the_same_of_the_cluster(cluster: ClusterProcess) -> No
 
 def test_status_and_info_by_command(cluster: ClusterProcess) -> None:
     node = cluster.nodes[1]
-    done = run_forked(["node", "status", "--format", "json", "--url", url(node)])
+    done = run_to_end(["node", "status", "--format", "json", "--url", url(node)])
     assert done.returncode == 0, done.stderr
     status = json.loads(done.stdout)
     assert len(status["nodes"]) == 3
     assert len(status["peers"]) == 2
-    table = run_forked(["node", "status", "--url", node.http_url])
+    table = run_to_end(["node", "status", "--url", node.http_url])
     assert table.returncode == 0, table.stderr
     assert all(address in table.stdout for address in cluster.rpc)
     info = json.loads(
-        run_forked(["node", "info", "--format", "json", "--url", node.http_url]).stdout
+        run_to_end(["node", "info", "--format", "json", "--url", node.http_url]).stdout
     )
     assert info["rpc_address"] == cluster.rpc[1]
     assert info["cluster_id"] == ask(node, "/cluster/status")[1]["cluster_id"]
@@ -102,20 +101,20 @@ def test_status_and_info_by_command(cluster: ClusterProcess) -> None:
 
 def test_the_order_of_restarts(cluster: ClusterProcess) -> None:
     node = cluster.nodes[1]
-    done = run_forked(["node", "restart-order", "--format", "json", "--url", url(node)])
+    done = run_to_end(["node", "restart-order", "--format", "json", "--url", url(node)])
     assert done.returncode == 0, done.stderr
     found = json.loads(done.stdout)
     assert sorted(one["node_id"] for one in found) == [1, 2, 3]
     assert sorted(group for one in found for group in one["leads"]) == [0, 1, 2, 3]
     assert 0 in found[-1]["leads"]
-    table = run_forked(["node", "restart-order", "--url", url(node)])
+    table = run_to_end(["node", "restart-order", "--url", url(node)])
     assert "one after the other" in table.stdout
 
 
 def test_debug_zip_collects_reports_from_all_nodes(cluster: ClusterProcess, tmp_path: Path) -> None:
     node = cluster.nodes[1]
     path = tmp_path / "cluster.zip"
-    done = run_forked(["debug", "zip", str(path), "--without-statements", "--url", url(node)])
+    done = run_to_end(["debug", "zip", str(path), "--without-statements", "--url", url(node)])
     assert done.returncode == 0, done.stderr
     assert "of 3 nodes, 0 without answer" in done.stdout
     assert path.stat().st_mode & 0o777 == 0o600
@@ -181,7 +180,7 @@ def test_a_table_that_is_written_at_one_node(cluster: ClusterProcess) -> None:
 def test_three_nodes_need_each_other(cluster: ClusterProcess) -> None:
     node_id = cluster.node_ids()[2]
     for flags in ([], ["--dry-run"]):
-        done = run_forked(
+        done = run_to_end(
             ["node", "decommission", str(node_id), *flags, "--url", url(cluster.nodes[0])]
         )
         assert done.returncode == 1
@@ -302,7 +301,7 @@ def test_a_drained_leader_hands_over_and_clients_of_the_others_go_on(
     writer = threading.Thread(target=write)
     writer.start()
     wait_for(lambda: len(written) > 20, 20, "writes")
-    drained = run_forked(["node", "drain", "--url", leader.http_url])
+    drained = run_to_end(["node", "drain", "--url", leader.http_url])
     assert drained.returncode == 0, drained.stderr
     assert leader.wait() == 0
     count = len(written)
@@ -326,7 +325,7 @@ def test_a_minority_is_alive_but_not_ready(cluster: ClusterProcess) -> None:
     assert body["reasons"]
     assert ask(survivor, "/health/live")[0] == 200
     assert ask(survivor, "/healthz")[0] == 200
-    command = run_forked(["node", "ready", "--url", survivor.http_url])
+    command = run_to_end(["node", "ready", "--url", survivor.http_url])
     assert command.returncode == 1
     assert "is not ready: " in command.stderr
     # It can still be stopped in order: there is nobody to hand anything to.
@@ -350,16 +349,16 @@ def test_tokens_are_made_by_any_node_and_different_each_time(tmp_path: Path) -> 
         cluster.start()
         tokens = set()
         for node in cluster.nodes:
-            done = run_forked(["token", "create", "--ttl", "5m", "--url", node.http_url])
+            done = run_to_end(["token", "create", "--ttl", "5m", "--url", node.http_url])
             assert done.returncode == 0, done.stderr
             assert re.fullmatch(r"[0-9a-f]{96}\n", done.stdout)
             tokens.add(done.stdout)
         assert len(tokens) == 3
         assert ask(cluster.nodes[0], "/cluster/tokens", "POST")[0] == 403, "not for any account"
         by_http = ["node", "info", "--format", "json", "--url", cluster.nodes[0].http_url]
-        info = json.loads(run_forked(by_http).stdout)
+        info = json.loads(run_to_end(by_http).stdout)
         store = ["node", "info", "--format", "json", "--store", str(cluster.nodes[0].store)]
-        by_store = json.loads(run_forked([*store, *secret]).stdout)
+        by_store = json.loads(run_to_end([*store, *secret]).stdout)
         assert by_store["secret_hash"] == info["secret_hash"]
         assert by_store["cluster_id"] == info["cluster_id"]
     finally:

@@ -24,8 +24,7 @@ from bench.tpcc import rails
 from bench.tpcc.client import Client
 from tests.lib.cluster_process import query, running_cluster, wait_sparingly
 from tests.lib.dumps import output_of
-from tests.lib.forked_commands import run_forked
-from tests.lib.node_process import running
+from tests.lib.node_process import run_to_end, running
 
 pytestmark = [
     pytest.mark.distribution("auto"),
@@ -115,7 +114,7 @@ def url_of(node) -> str:
 
 
 def succeeding(node, *words: str) -> str:
-    done = run_forked([*words, "--url", url_of(node)], SECONDS)
+    done = run_to_end([*words, "--url", url_of(node)], SECONDS)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -200,7 +199,7 @@ def check_advice_afterwards(node) -> None:
     assert all(table["reason"].startswith("it is already") for table in report["tables"])
     updates = [each for each in report["statements"] if each["query"].startswith("UPDATE")]
     assert sorted(each["groups"] for each in updates) == ["one", "one", "one", "several"]
-    misspelled = run_forked(["distribute", "--by", "tenant", "--apply", "--url", url_of(node)])
+    misspelled = run_to_end(["distribute", "--by", "tenant", "--apply", "--url", url_of(node)])
     assert misspelled.returncode == 1
     assert 'has a column "tenant"' in misspelled.stderr
 

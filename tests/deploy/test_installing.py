@@ -78,6 +78,7 @@ def as_root(checkout: Path) -> Iterator[Callable[[str], str]]:
         succeeds("docker", "rm", "--force", container)
 
 
+@pytest.mark.soak
 @pytest.mark.docker
 def test_the_service_under_systemd(as_root: Callable[[str], str]) -> None:
     def sql(statement: str) -> str:

@@ -28,7 +28,6 @@ from tests.doctor.practice import (
 )
 from tests.lib.cluster_process import http, query, wait_for
 from tests.lib.node_process import NODEDB, NodeProcess, running
-from tests.lib.releases import unpack
 from tests.lib.tampering import holders, opened_engine
 
 if TYPE_CHECKING:
@@ -128,12 +127,12 @@ def test_an_index_whose_build_has_failed(node: NodeProcess, doctor: Doctor) -> N
 
 @causes("index-outdated", "rows-need-mending")
 def test_indexes_of_a_release_that_took_unicode_from_its_interpreter(
-    tmp_path: Path, doctor: Doctor
+    tmp_path: Path, release, doctor: Doctor
 ) -> None:
     with contextlib.ExitStack() as stack:
         node = NodeProcess(tmp_path / "store")
         stack.callback(node.kill)
-        node.environment = unpack("4457c64", tmp_path / "release")
+        node.environment = release("4457c64")
         query(
             node.start(),
             "CREATE TABLE w (name text); CREATE UNIQUE INDEX names ON w (lower(name));"

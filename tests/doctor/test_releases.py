@@ -14,7 +14,7 @@ from tests.doctor.practice import (
     url,
 )
 from tests.lib.cluster_process import running_cluster
-from tests.lib.releases import LAST_COMMITS, RELEASES, unpack
+from tests.lib.releases import LAST_COMMITS, RELEASES
 
 if TYPE_CHECKING:
     from pathlib import Path
@@ -22,16 +22,18 @@ if TYPE_CHECKING:
 pytestmark = pytest.mark.timeout(400)
 
 
-def test_a_release_that_lacks_views_that_doctor_reads(tmp_path: Path, doctor: Doctor) -> None:
-    old = unpack(LAST_COMMITS[8], tmp_path / "old")
+def test_a_release_that_lacks_views_that_doctor_reads(
+    tmp_path: Path, release, doctor: Doctor
+) -> None:
+    old = release(LAST_COMMITS[8])
     with running_cluster(tmp_path, environment=old) as cluster:
         doctor.at("--url", url(cluster.nodes[0])).settles_at(set())
         assert "node_health" in str(doctor.report()["not_looked_at"])
 
 
 @causes("mixed-releases", "version-not-raised")
-def test_amid_an_upgrade_and_after_it(tmp_path: Path, doctor: Doctor) -> None:
-    with running_cluster(tmp_path, environment=unpack(RELEASES[-1], tmp_path / "old")) as cluster:
+def test_amid_an_upgrade_and_after_it(tmp_path: Path, release, doctor: Doctor) -> None:
+    with running_cluster(tmp_path, environment=release(RELEASES[-1])) as cluster:
         first = cluster.nodes[0]
         for node in cluster.nodes:
             assert node.stop() == 0

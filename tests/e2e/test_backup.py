@@ -18,7 +18,6 @@ from nodedb.cli.backup.files import BackupReader
 from nodedb.cli.backup.restore_staged import Restore
 from tests.e2e.test_ddl_dump import dump
 from tests.lib.cluster_process import query, running_cluster, wait_for
-from tests.lib.forked_commands import run_forked
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 
 if TYPE_CHECKING:
@@ -121,14 +120,14 @@ def url_of(node: NodeProcess) -> str:
 
 
 def back_up(node: NodeProcess, directory: Path) -> str:
-    done = run_forked(["backup", "--url", url_of(node), str(directory)])
+    done = run_to_end(["backup", "--url", url_of(node), str(directory)])
     assert done.returncode == 0, done.stderr
-    assert run_forked(["backup", "verify", str(directory)]).returncode == 0
+    assert run_to_end(["backup", "verify", str(directory)]).returncode == 0
     return done.stdout
 
 
 def restore(node: NodeProcess, directory: Path, *more: str) -> None:
-    done = run_forked(["restore", "--url", url_of(node), str(directory), *more])
+    done = run_to_end(["restore", "--url", url_of(node), str(directory), *more])
     assert done.returncode == 0, done.stderr
 
 

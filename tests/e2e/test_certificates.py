@@ -11,7 +11,6 @@ from cryptography.hazmat.primitives import hashes
 
 from tests.lib.authority import Authority
 from tests.lib.cluster_process import ClusterProcess, wait_for
-from tests.lib.forked_commands import run_forked
 from tests.lib.node_process import run_to_end, running
 from tests.lib.tls_clients import Logins, reload, strict
 
@@ -65,7 +64,7 @@ def test_renewal_under_running_clients(
 
 def cert(*words: object) -> str:
     """Run ``nodedb cert``; returns what it says."""
-    done = run_forked(["cert", *map(str, words)])
+    done = run_to_end(["cert", *map(str, words)])
     assert done.returncode == 0, done.stderr
     return done.stdout
 

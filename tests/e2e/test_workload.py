@@ -15,7 +15,6 @@ from nodedb.cli.workload.tpcc import Tpcc
 from nodedb.cli.workload.workload import Options
 from tests.e2e.test_process import wait_until
 from tests.e2e.test_security import make_certificates
-from tests.lib.forked_commands import run_forked
 from tests.lib.node_process import NODEDB, NodeProcess, run_to_end, running
 
 RUN_SECONDS = 120.0
@@ -29,7 +28,7 @@ def url_of(node: NodeProcess) -> str:
 def workload(
     node: NodeProcess, action: str, name: str, *flags: str
 ) -> subprocess.CompletedProcess[str]:
-    return run_forked(["workload", action, name, "--url", url_of(node), *flags], RUN_SECONDS)
+    return run_to_end(["workload", action, name, "--url", url_of(node), *flags], RUN_SECONDS)
 
 
 def run_clean(node: NodeProcess, name: str, *flags: str) -> dict[str, Any]:

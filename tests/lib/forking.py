@@ -1,11 +1,13 @@
 """Nodes that are forked from a process that has imported them: importing is most of a start.
 
-There are several such parents, and the one with the fewest running nodes is taken, so that a
-cluster's nodes hash texts differently while standalone nodes need only one import.
+The checkout has several such parents, and the one with the fewest running nodes is taken, so that
+a cluster's nodes hash texts differently while standalone nodes need only one import. An earlier
+release has one parent. A parent runs this file by its path, and imports no module of the tests.
 """
 
 import contextlib
 import gc
+import importlib
 import json
 import os
 import runpy
@@ -20,12 +22,23 @@ from pathlib import Path
 from typing import IO
 
 PARENT_COUNT = 3
+_RELEASES_MAX = 4
+"""Beyond so many, the parents of releases end once they have no nodes."""
 _IMPORTED_BY_A_START = (
+    "nodedb.node",
     "nodedb.server.node.node",
-    "sql.system_catalogs",
+    "nodedb.server.node.collectors",
+    "nodedb.server.node.older_peers",
     "nodedb.server.console.console",
     "nodedb.server.http.port",
+    "nodedb.server.member.member",
+    "nodedb.server.member.data_groups",
+    "nodedb.server.member.membership.joining",
+    "nodedb.server.member.monitoring.activity",
+    "nodedb.server.member.session_wiring",
+    "nodedb.server.member.transactions.home_forwarding",
 )
+"""An earlier release has only some of them."""
 _MESSAGE_BYTES_MAX = 1 << 16
 _POLL_SECONDS = 0.02
 """Not every build of Python has ``os.pidfd_open``."""
@@ -69,6 +82,35 @@ class ForkedProcess:
                 self.wait()
 
 
+class _Parent:
+    """One process that forks nodes. It ends when its channel is closed."""
+
+    def __init__(self, environment: dict[str, str], planted: Sequence[str]) -> None:
+        self._channel, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        with theirs:
+            command = [sys.executable, "-P", __file__, *planted]
+            self._process = subprocess.Popen(command, stdin=theirs, env=environment)
+        self._children: list[ForkedProcess] = []
+
+    def count_running(self) -> int:
+        self._children = [child for child in self._children if child.poll() is None]
+        return len(self._children)
+
+    def fork(self, arguments: Sequence[str], stderr: IO[bytes]) -> ForkedProcess:
+        (stdout, stdout_end), (status, status_end) = os.pipe(), os.pipe()
+        message = json.dumps(list(map(str, arguments))).encode()
+        socket.send_fds(self._channel, [message], [stdout_end, stderr.fileno(), status_end])
+        os.close(stdout_end)
+        os.close(status_end)
+        child = ForkedProcess(int(self._channel.recv(_MESSAGE_BYTES_MAX)), stdout, status)
+        self._children.append(child)
+        return child
+
+    def close(self) -> None:
+        self._channel.close()
+        self._process.wait()
+
+
 class NodeParents:
     """They end with this process, and start only what would inherit the same from it."""
 
@@ -77,38 +119,38 @@ class NodeParents:
         self._planted = planted
         self._environment = environment
         self._inherited = _inherited()
-        self._parents: dict[int, tuple[socket.socket, subprocess.Popen[bytes]]] = {}
-        self._children: list[list[ForkedProcess]] = [[] for _ in range(PARENT_COUNT)]
+        self._own: list[_Parent] = []
+        self._of_releases: dict[str, _Parent] = {}
+        """By their folders, the least recently used first."""
         self._lock = threading.Lock()
 
-    def can_start(self, environment: dict[str, str]) -> bool:
-        """Tell whether a node that is started now would have what the parents have."""
-        return environment == self._environment and _inherited() == self._inherited
-
-    def start(self, arguments: Sequence[str], stderr: IO[bytes]) -> ForkedProcess:
-        """Run the ``nodedb`` command."""
-        (stdout, stdout_end), (status, status_end) = os.pipe(), os.pipe()
+    def start(
+        self, arguments: Sequence[str], environment: dict[str, str], stderr: IO[bytes]
+    ) -> ForkedProcess | None:
+        """Run the ``nodedb`` command; None if it would not have what a parent has."""
+        folder = environment.get("PYTHONPATH", "")
+        is_release = environment == self._environment | {"PYTHONPATH": folder}
+        if _inherited() != self._inherited:
+            return None
         with self._lock:
-            for children in self._children:
-                children[:] = [child for child in children if child.poll() is None]
-            number = min(range(PARENT_COUNT), key=lambda each: len(self._children[each]))
-            channel = self._channel(number)
-            message = json.dumps(arguments).encode()
-            socket.send_fds(channel, [message], [stdout_end, stderr.fileno(), status_end])
-            os.close(stdout_end)
-            os.close(status_end)
-            child = ForkedProcess(int(channel.recv(_MESSAGE_BYTES_MAX)), stdout, status)
-            self._children[number].append(child)
-            return child
+            if environment == self._environment:
+                return self._least_busy().fork(arguments, stderr)
+            if is_release and Path(folder, "nodedb").is_dir():
+                return self._of_release(folder, environment).fork(arguments, stderr)
+        return None
 
-    def _channel(self, number: int) -> socket.socket:
-        if number not in self._parents:
-            ours, theirs = socket.socketpair(type=socket.SOCK_SEQPACKET)
-            with theirs:
-                command = [sys.executable, "-P", __file__, *self._planted]
-                parent = subprocess.Popen(command, stdin=theirs, env=self._environment)
-            self._parents[number] = ours, parent
-        return self._parents[number][0]
+    def _least_busy(self) -> _Parent:
+        if len(self._own) < PARENT_COUNT and all(map(_Parent.count_running, self._own)):
+            self._own.append(_Parent(self._environment, self._planted))
+        return min(self._own, key=_Parent.count_running)
+
+    def _of_release(self, folder: str, environment: dict[str, str]) -> _Parent:
+        parent = self._of_releases.pop(folder, None) or _Parent(environment, ())
+        for other in list(self._of_releases)[:-_RELEASES_MAX]:
+            if not self._of_releases[other].count_running():
+                self._of_releases.pop(other).close()
+        self._of_releases[folder] = parent
+        return parent
 
 
 def _inherited() -> list[str]:
@@ -145,13 +187,20 @@ def _fork_on_request(channel: socket.socket) -> list[str]:
 
 
 if __name__ == "__main__":
-    from nodedb.cli.main import main
-    from nodedb.runtime import stack
-
     gc.disable()
+    import uvloop  # noqa: F401
+
+    import nodedb
+    from nodedb.cli.main import main
+
+    root = Path(nodedb.__file__).parents[1]
+    stack = sys.modules.get("nodedb.runtime.stack")
+    load = getattr(stack, "import_in_one_block", importlib.import_module)
     for module in _IMPORTED_BY_A_START:
-        stack.import_in_one_block(module)
-    sys.modules["sql.system_catalogs"].virtual_tables()
+        if any(root.glob(module.replace(".", "/") + ".*")):
+            load(module)
+    if catalogs := getattr(sys.modules.get("sql.system_catalogs"), "virtual_tables", None):
+        catalogs()
     for change in sys.argv[1:]:
         runpy.run_path(str(Path(__file__).with_name("planted_node.py")))[change]()
     gc.freeze()

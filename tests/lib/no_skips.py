@@ -15,11 +15,8 @@ EXCUSES = (
     "mounting is not allowed here",
     "systemd passes over devices in a container",
     "this machine has no IPv6",
-    # What CI does not install: MySQL is not in Debian, and the others are large.
-    "no (mlflow|superset)$",
+    # MySQL is not in Debian. The same functions run with MariaDB.
     "NODEDB_TEST_MYSQL_BIN is not set",
-    "LibreOffice is not installed",
-    "there is no image nodedb-systemd",
     # Cases that do not apply.
     "MySQL has no sequences",
     "the frames that it looks at are gone",

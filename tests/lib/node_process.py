@@ -9,9 +9,11 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import psycopg
@@ -101,7 +103,7 @@ class NodeProcess(SqlServer):
     """
 
     parents: NodeParents | None = None
-    """Where there are some, a node without a program or environment of its own is forked."""
+    """Where there are some, a node without a program or settings of its own is forked."""
     wal_segment_bytes: int | None = None
     """For nodes whose flags name no size; None leaves it to the node, as benchmarks need."""
     distributions = DistributionChoice()
@@ -152,12 +154,10 @@ class NodeProcess(SqlServer):
         command, environment = self.command(), _environment() | self.environment
         parents = self.parents if command[0] == str(NODEDB) else None
         with self.log_path.open("ab") as log:
-            if parents is not None and parents.can_start(environment):
-                self._process = parents.start(command, log)
-            else:
-                self._process = subprocess.Popen(
-                    command, stdout=subprocess.PIPE, stderr=log, env=environment
-                )
+            forked = parents and parents.start(command, environment, log)
+            self._process = forked or subprocess.Popen(
+                command, stdout=subprocess.PIPE, stderr=log, env=environment
+            )
         self._output = b""
         self._wait_ready(time.monotonic() + timeout)
         return self
@@ -239,7 +239,8 @@ class NodeProcess(SqlServer):
 def _environment() -> dict[str, str]:
     """Return our environment without settings of nodedb or libpq that would leak into a test."""
     leaking = ("NODEDB_", "PG", "PYTEST_CURRENT_TEST")
-    return {k: v for k, v in os.environ.items() if not k.startswith(leaking)}
+    kept = {k: v for k, v in os.environ.items() if not k.startswith(leaking)}
+    return kept | {"SSL_CERT_FILE": os.devnull}  # Each connection would load the system's.
 
 
 def fork_nodes(*planted: str) -> None:
@@ -268,12 +269,18 @@ def running(
 
 
 def run_to_end(arguments: Sequence[str], timeout: float = 60.0) -> subprocess.CompletedProcess[str]:
-    """Run ``nodedb`` with arguments until it ends by itself."""
-    return subprocess.run(
-        [str(NODEDB), *arguments],
-        capture_output=True,
-        text=True,
-        timeout=timeout,
-        env=_environment(),
-        check=False,
-    )
+    """Run ``nodedb`` with arguments until it ends by itself. It is forked as nodes are."""
+    command, parents = [str(NODEDB), *arguments], NodeProcess.parents
+    with tempfile.TemporaryFile() as errors:
+        process = (parents and parents.start(command, _environment(), errors)) or subprocess.Popen(
+            command, stdout=subprocess.PIPE, stderr=errors, env=_environment()
+        )
+        with process.stdout, ThreadPoolExecutor(1) as pool:
+            output = pool.submit(process.stdout.read)
+            try:
+                status = process.wait(timeout)
+            finally:
+                process.kill()
+        errors.seek(0)
+        texts = output.result().decode(), errors.read().decode()
+    return subprocess.CompletedProcess(command, status, *texts)
