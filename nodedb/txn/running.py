@@ -24,7 +24,6 @@ if TYPE_CHECKING:
     from nodedb.runtime.memory import NodeMemory
     from nodedb.runtime.scheduling.scheduler import FairScheduler
     from nodedb.runtime.timers import Timers
-    from nodedb.runtime.waiter import Interrupts
     from nodedb.storage.spill.space import SpillSpace
     from nodedb.txn.buffer.moves import Moves
     from nodedb.txn.checks import Checks
@@ -37,9 +36,6 @@ if TYPE_CHECKING:
 
 class RunningIds(Protocol):
     """What those modules need of ``nodedb.txn.ids.transaction_ids.TransactionIds``."""
-
-    async def may_have_drawn(self, xid: int, interrupts: Interrupts) -> bool:
-        """Tell whether any process may have drawn an id with these low bits."""
 
     async def assign(self, transaction: Transaction) -> int:
         """Return a transaction's id, which it gets now if it has none."""

@@ -58,7 +58,6 @@ from sql.types.catalog import (
     UNKNOWN,
     VARBIT,
     VARCHAR,
-    XID,
     is_row,
     type_by_name,
 )
@@ -253,8 +252,6 @@ def _cast(
         # Relabelling keeps the typmod where the type has the same idea of it (varchar as text has
         # none).
         return CastExpr(expression, target, "relabel", cast, explicit=explicit, span=span)
-    if expression.type.base is XID:
-        state.needs.has_system_values = True  # A table or a variable may hold an xmin.
     read = CastExpr(expression, target, "text", cast, explicit=explicit, span=span)
     return checked_input(state.catalog, read)
 

@@ -248,15 +248,52 @@ def test_pages_without_a_sort_fail_where_the_scan_has_another_order(node):
             check_refused(connection, f"SELECT n FROM t WHERE ctid > '{last}' AND ctid < {end}")
 
 
-def test_pages_with_an_end_come_in_the_order_of_the_writes(node):
-    page = "SELECT ctid::text, n FROM t WHERE ctid > %s::tid AND ctid <= %s::tid LIMIT 2"
+@pytest.mark.parametrize("source", ["t", "t, generate_series(1, 1)"])
+def test_so_do_pages_with_an_end(node, source):
+    page = f"SELECT ctid::text FROM {source} WHERE ctid > '{{}}' AND ctid <= '{{}}' LIMIT 1"
     with node.connect() as connection:
         connection.execute(KEYED_TABLES["none"].statements(4))
-        connection.execute("UPDATE t SET v = 1 WHERE n = 2")
-        last, seen, (end,) = "(0,0)", [], one(connection, "SELECT max(ctid)::text FROM t")
-        while rows := connection.execute(page, (last, end)).fetchall():
-            last, seen = rows[-1][0], seen + [n for _, n in rows]
-        assert seen == [1, 3, 4, 2]
+        connection.execute("UPDATE t SET v = 1 WHERE n = 1")
+        (end,) = one(connection, "SELECT max(ctid)::text FROM t")
+        check_refused(connection, page.format(*one(connection, page.format("(0,0)", end)), end))
+
+
+@pytest.mark.parametrize("rest", [", generate_series(1, 1)", "WHERE random() < 2"])
+def test_a_limit_that_cannot_be_sorted_gives_no_bound(node, rest):
+    with with_chosen_keys(node) as connection:
+        check_refused(connection, f"SELECT max(ctid) FROM (SELECT ctid FROM mail {rest} LIMIT 1) s")
+
+
+def test_a_range_of_pages_reads_no_more_than_its_limit(node):
+    claim = "SELECT ctid FROM t WHERE ctid >= '(0,0)' AND ctid < '(9,0)'"
+    with node.connect() as connection:
+        connection.execute(KEYED_TABLES["none"].statements(4))
+        assert "Sort" not in str(connection.execute(f"EXPLAIN {claim} LIMIT 1").fetchall())
+
+
+@pytest.mark.parametrize(
+    ("script", "source"),
+    [
+        (
+            """CREATE TABLE elder (v int); ALTER TABLE s INHERIT elder; GRANT SELECT ON s TO prober;
+            ALTER TABLE s ENABLE ROW LEVEL SECURITY; CREATE POLICY shown ON s USING (id = 1)""",
+            "(SELECT ctid AS c FROM s) own",
+        ),
+        (
+            """CREATE VIEW top WITH (security_barrier) AS SELECT ctid AS c, id FROM s
+                ORDER BY v, -id DESC LIMIT 1; GRANT SELECT ON top TO prober""",
+            "top",
+        ),
+    ],
+)
+def test_a_parent_or_a_view_does_not_tell_of_a_hidden_row_either(node, script, source):
+    with node.connect() as connection, connection.transaction(force_rollback=True):
+        connection.execute("CREATE ROLE prober; GRANT USAGE ON SCHEMA public TO prober")
+        connection.execute("CREATE TABLE s (id int PRIMARY KEY, v int)")
+        connection.execute("INSERT INTO s VALUES (1, 0), (2, 0)")
+        (hidden,) = one(connection, "SELECT ctid::text FROM s WHERE id = 2")
+        connection.execute(f"{script}; SET LOCAL ROLE prober")
+        check_refused(connection, f"SELECT c FROM {source} WHERE c > '{hidden}' ORDER BY c")
 
 
 def test_ranges_of_pages_need_no_order(node):

@@ -224,16 +224,12 @@ def test_no_write_keeps_a_number_that_is_not_postgresqls(node, statement):
             AS 'SELECT xmin::text::bigint FROM counter'; SELECT max(v) FROM pg_temp.f() v""",
         """DO $$DECLARE r record; BEGIN FOR r IN SELECT xmin::text::bigint AS x FROM counter LOOP
             ASSERT r.x > 0; END LOOP; END$$""",
-        """CREATE FUNCTION pg_temp.n(x xid) RETURNS bigint LANGUAGE plpgsql
-            AS 'BEGIN RETURN x::text::bigint; END'; SELECT max(pg_temp.n(xmin)) FROM counter""",
-        "CREATE TEMP TABLE s AS SELECT xmin AS x FROM counter; SELECT max(age(x)) FROM s",
-        "CREATE TEMP TABLE s AS SELECT xmin AS x FROM counter; SELECT max(x::text::int8) FROM s",
+        """CREATE FUNCTION pg_temp.f() RETURNS bigint[] LANGUAGE plpgsql AS 'BEGIN RETURN
+            (SELECT array_agg(xmin)::text[]::bigint[] FROM counter); END'; SELECT pg_temp.f()""",
     ],
 )
-def test_nothing_is_computed_from_an_xmin_in_a_routine_or_a_table(node, script):
+def test_no_statement_of_a_routine_gives_xmin_as_a_number(node, script):
     make_counter(node)
-    for key in range(2, 9):  # One xmin in a hundred is near enough to an id to pass for one.
-        query(node, f"INSERT INTO counter VALUES ({key})")
     with node.connect() as connection:
         check_refused(connection, script)
 

@@ -68,10 +68,6 @@ class TransactionIds:
         self._running.add(number)
         return number
 
-    async def may_have_drawn(self, xid: int, interrupts: Interrupts) -> bool:
-        """Tell whether any process may have drawn an id with these low bits; may spend an id."""
-        return xid < FIRST_XID or xid <= self.newest or xid < await self._draw(interrupts)
-
     def prepare_commit(self, transaction: Transaction) -> None:
         """Add the commit record to a transaction that has an id.
 

@@ -25,7 +25,6 @@ from nodedb.txn.buffer.write_buffer import COMMAND_MAX, COMMAND_STEP
 from nodedb.txn.encoding.table_codec import codec_of, identity_codec
 from nodedb.txn.rows.row_ids import fetch_rowids
 from nodedb.txn.rows.writes.row_locks import renewal_key
-from nodedb.txn.transaction import XID_MASK
 from sql.errors import FeatureNotSupported, SnapshotTooOld, SqlError
 
 if TYPE_CHECKING:
@@ -43,7 +42,6 @@ if TYPE_CHECKING:
 _STAMPED_AT_ONCE: Final = 1024
 _AHEAD_MAX: Final = 8192
 _SEARCHED_VERSIONS_MAX: Final = 1000
-_PROVISIONAL_IDS_APART: Final = 1 << 24
 _SERIAL_STEP: Final = 0x9E3779B1
 """It is odd, so the serials of nearby commands differ in their lowest bits too."""
 _SERIAL_STEP_INVERSE: Final = pow(_SERIAL_STEP, -1, 1 << 32)
@@ -99,13 +97,6 @@ class RowVersions:
         if is_kept:
             transaction.stamps_rows = True
         return transaction.xid
-
-    async def may_be_id(self, xid: int) -> bool:
-        """Tell whether an xid may be that of a transaction, or one that monitoring has shown."""
-        transaction = self._store.transaction
-        if abs(xid - (transaction.id & XID_MASK)) < _PROVISIONAL_IDS_APART:
-            return True
-        return await self._store.manager.ids.may_have_drawn(xid, transaction.interrupts)
 
     async def xmin(self, table: Table, clustering: Values, when: Moment) -> int | None:
         """Return the ``xmin`` of one of a row's versions."""

@@ -47,7 +47,7 @@ from sql.functions.numbers.casts import taking_json_null
 from sql.functions.registry import AggregateFunction, Function, WindowFunction
 from sql.functions.variadic import spread
 from sql.types.base import SqlType
-from sql.types.catalog import JSONB, RECORD, XID, is_row
+from sql.types.catalog import JSONB, RECORD, is_row
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -193,8 +193,6 @@ def build_call(
     assert isinstance(function, Function)
     if function.volatility == "volatile":
         state.needs.volatile = True
-    elif function.name == "age" and function.arg_types == (XID,):
-        state.needs.has_system_values = True  # A table or a variable may hold an xmin.
     bound, result = prepare_arguments(state, candidate, args, span)
     function = of_version(state, function, bound)
     if bound and not candidate.expanded and routine_is_variadic_any(function):

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 from sql.binder import bound as b
 from sql.binder.system_values import ordering
 from sql.binder.system_values.marks import Mark, merged, of_row
-from sql.binder.system_values.refusals import refused, refused_for_storing, refused_unless_id
+from sql.binder.system_values.refusals import refused, refused_for_storing
 from sql.binder.system_values.sources import given, given_rows, is_unrenewed, read_column
 from sql.binder.tree import walk
 from sql.catalog.base import FIRST_USER_ID
@@ -107,20 +107,12 @@ def _call(flow: ValueFlow, original: b.CallExpr) -> b.BoundExpr:
         if id(original) in flow.known.shown_makers:
             call = flow.refusing_all(call, "calling age with")
         mark = Mark("age", makers=frozenset((id(original),)))
-    elif is_age and mark is None:
-        call = replace(call, args=(_passed_on_xid(flow, call.args[0]),))
     elif not is_domain_check(call):
         args, mark = call_result(flow, function.oid, function.name, call.args)
         if any(new is not old for new, old in zip(args, call.args, strict=True)):
             call = replace(call, args=args)
     found: b.BoundExpr = flow.marked(call, mark)
     return found
-
-
-def _passed_on_xid(flow: ValueFlow, xid: b.BoundExpr) -> b.BoundExpr:
-    """Return an xid that is computed with. Those of the monitoring views need not be ids."""
-    is_monitoring = any(each < FIRST_USER_ID for each in flow.state.needs.relations)
-    return xid if is_monitoring else refused_unless_id(xid)
 
 
 def is_domain_check(call: b.CallExpr) -> bool:
@@ -283,10 +275,6 @@ def _cast(flow: ValueFlow, original: b.CastExpr) -> Any:
     node = original if operand is original.operand else replace(original, operand=operand)
     mark, target = flow.mark(operand), _element(node.type)
     if mark is None:
-        if type(operand) is b.CastExpr and operand.operand.type.base is XID and target in _NUMBERS:
-            return replace(
-                node, operand=replace(operand, operand=_passed_on_xid(flow, operand.operand))
-            )
         return node
     if mark.fields and target.category in ("C", "P"):
         return flow.marked(node, mark)
@@ -296,7 +284,7 @@ def _cast(flow: ValueFlow, original: b.CastExpr) -> Any:
     allowed = (TID,) if mark.kind == "ctid" else (XID, *_NUMBERS)
     if mark.is_packed or target not in allowed:
         return replace(node, operand=flow.refusing(operand, f"a cast to {target.name} of"))
-    if mark.kind == "xmin" and node.type.base in _NUMBERS and flow.state.is_in_program:
+    if mark.kind == "xmin" and target in _NUMBERS and flow.state.is_in_program:
         # Nothing follows a number from one statement of a routine to the next, or to its caller.
         mark = mark._replace(makers=mark.makers | {id(original)})
         if id(original) in flow.known.shown_makers:

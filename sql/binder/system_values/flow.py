@@ -37,9 +37,6 @@ class PlanFacts:
         self.lockers: dict[b.Scan, int] = {}
         """For each of those, the ``id`` of the node that locks it."""
         self.definitions: dict[int, b.CteDefinition] = {}
-        self.scan_sorts: dict[int, b.SortPlan] = {}
-        """The sorts that a pass has put above scans, by the ``id`` of their input. Later passes
-        take the same ones, so that their columns stay."""
         self._copies: dict[int, list[b.OutputColumn]] = {}
         for node in walk(plan):
             if isinstance(node, b.TableScan | b.HierarchyScan):
@@ -120,6 +117,11 @@ class ValueFlow:
         if (done := self._done.get(id(node))) is None:
             done = self._done[id(node)] = self._rules.get(type(node), _unlisted)(self, node)
         return done
+
+    def as_visited(self, node: b.LogicalPlan) -> b.LogicalPlan:
+        """Return a new node, which ``visit`` will leave as it is."""
+        self._done[id(node)] = node
+        return node
 
     def below(self, node: Any) -> Any:
         """Return a node with its children visited."""

@@ -99,5 +99,9 @@ class Findings:
     """The ids of the columns that hold a tid from outside the statement, perhaps within a row."""
     ranked: set[CtidSource] = field(default_factory=set)
     """The ctids that are ordered after they have left their rows, and so keep their ranks."""
+    ordered: set[CtidSource] = field(default_factory=set)
+    """Those of them that are ordered among ctids, and not just compared with a bound."""
+    cut: set[CtidSource] = field(default_factory=set)
+    """The ctids of which a LIMIT without a sort takes some."""
     sought: set[CtidSource] = field(default_factory=set)
     """The ctids that are tested for equality with a tid from outside the statement."""

@@ -115,6 +115,7 @@ def rank(flow: ValueFlow, ctid: b.BoundExpr, mark: Mark) -> b.BoundExpr:
     if len(roots(mark.sources)) > 1:
         ctid = flow.refusing(ctid, "ordering the rows of different tables by")
     flow.found.ranked |= mark.sources
+    flow.found.ordered |= mark.sources
     return b.CallExpr(write_ranks.RANK_OF, (root_of(next(iter(mark.sources))), ctid), BYTEA)
 
 
@@ -150,18 +151,15 @@ def _is_end_of_page(flow: ValueFlow, ctid: b.BoundExpr) -> bool:
     return is_of_page or not flow.page_ends.isdisjoint(mark.makers)
 
 
-def use_of_bounds(flow: ValueFlow, mark: Mark) -> write_order.Use:
-    """Tell what the statement's bounds on some ctids are for."""
-    ends = {end for root, end in flow.known.ends if root in roots(mark.sources)}
-    return "sweep" if "sorted" in ends else "range" if ends >= {"<", ">"} else "resumption"
-
-
 def _note_bound(flow: ValueFlow, mark: Mark, name: str) -> write_order.Use:
     """Note that a ctid is compared with a tid from outside the statement, and tell what for."""
     flow.found.probed |= mark.sources
     flow.found.bounded |= mark.sources
     flow.found.ends.update((root, name[0]) for root in roots(mark.sources))
-    return use_of_bounds(flow, mark)
+    if not flow.known.cut.isdisjoint(mark.sources):
+        return "resumption"
+    ends = {end for root, end in flow.known.ends if root in roots(mark.sources)}
+    return "sweep" if "sorted" in ends else "range" if ends >= {"<", ">"} else "resumption"
 
 
 def _comparison(
@@ -173,8 +171,10 @@ def _comparison(
     use: write_order.Use = "choice"
     if flow.mark(right) is None:
         use = _note_bound(flow, mark, name)
-    elif _is_end_of_page(flow, left) or _is_end_of_page(flow, right):
-        use = "sweep"
+    else:
+        flow.found.ordered |= mark.sources - mark.direct
+        if _is_end_of_page(flow, left) or _is_end_of_page(flow, right):
+            use = "sweep"
     comparison = write_order.Comparison(name, use, has_ordered_keys(flow, mark))
     pairs = ((flow.bare(each), _rank_at_hand(flow, each)) for each in (left, right))
     return comparison, (_root(mark), *(each for pair in pairs for each in pair))

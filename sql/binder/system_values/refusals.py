@@ -8,11 +8,11 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from sql.binder.bound import CallExpr, Const
+from sql.binder.bound import CallExpr
 from sql.errors import FeatureNotSupported
 from sql.functions.columns.system_columns import row_facts, stable_function
 from sql.functions.registry import Function
-from sql.types.catalog import ANY, XID
+from sql.types.catalog import ANY
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -86,21 +86,3 @@ def refused_for_storing(value: BoundExpr) -> CallExpr:
 
     function = stable_function("refused", value.type, check)
     return CallExpr(function, (value,), value.type, typmod=value.typmod, span=value.span)
-
-
-async def _transaction_id(context: ExecutionContext, xid: int) -> int:
-    if not await row_facts(context).may_be_id(xid):
-        raise FeatureNotSupported(
-            'computing with a value of system column "xmin" is not supported',
-            detail=f"No transaction has the id {xid}. {_XMIN[0]}",
-            hint=_XMIN[1],
-        )
-    return xid
-
-
-_TRANSACTION_ID: Final = stable_function("transaction_id", XID, _transaction_id)
-
-
-def refused_unless_id(xid: BoundExpr) -> BoundExpr:
-    """Return an xid that fails unless it is an id. A table or a variable may hold an ``xmin``."""
-    return xid if type(xid) is Const else CallExpr(_TRANSACTION_ID, (xid,), XID, span=xid.span)

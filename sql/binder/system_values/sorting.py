@@ -10,17 +10,15 @@ from sql.binder.state import var_of
 from sql.binder.system_values import ordering
 from sql.binder.system_values.flow import is_correlated
 from sql.binder.system_values.key_lookups import may_repeat
-from sql.binder.system_values.marks import Mark
-from sql.binder.system_values.sources import of_row
+from sql.binder.system_values.refusals import refused
 from sql.functions.columns import write_order
-from sql.functions.columns.system_columns import CTID
-from sql.types.catalog import BOOL, INT8, TID
+from sql.types.catalog import BOOL, INT8
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from sql.binder.system_values.flow import ValueFlow
-    from sql.binder.system_values.marks import CtidSource
+    from sql.binder.system_values.marks import CtidSource, Mark
 
 _ABOVE_SORT: Final = (b.LimitPlan, b.LockPlan, b.DistinctPlan)
 _ORDERING: Final = "ordering rows by"
@@ -113,40 +111,28 @@ def without_ties(flow: ValueFlow, rows: b.LogicalPlan, ties: Sequence[Tie]) -> b
 
 
 def _as_scanned(flow: ValueFlow, rows: b.LogicalPlan) -> b.LogicalPlan:
-    """Sort the input of a LIMIT as PostgreSQL scans it, if its ctids are ordered later.
+    """Sort the input of a LIMIT as PostgreSQL scans it, if a later step orders its ctids.
 
     Otherwise ``ctid <= (SELECT max(ctid) FROM (SELECT ctid FROM t LIMIT 10) s)`` takes more rows.
+    Such ctids fail unless the input is a plain scan, whose other rows may be read without effect.
     """
-    scan, known = rows, flow.known
-    while isinstance(scan, b.ProjectPlan | b.FilterPlan):
-        scan = scan.input
-    mark = Mark("ctid", frozenset(s for s in known.ranked | known.bounded if s.scan is scan))
-    is_page = _is_sweep(flow, mark) and ordering.use_of_bounds(flow, mark) != "resumption"
-    is_ordered = mark.sources and (is_page or mark.sources <= known.ranked)
-    if not (
-        is_ordered
-        and type(rows) is b.ProjectPlan
-        and isinstance(scan, b.TableScan | b.HierarchyScan)
-    ):
+    marks = {each: mark for each in rows.columns if (mark := flow.known.columns.get(each.id))}
+    below = rows
+    while isinstance(below, b.ProjectPlan | b.FilterPlan | b.GuardedPlan):
+        below = below.input
+    if not marks or type(below) is b.SortPlan or type(below) is b.LimitPlan:
         return rows
-    if id(rows) not in flow.facts.scan_sorts:
-        wider = _with_ctids(flow, rows, scan)
-        flow.facts.scan_sorts[id(rows)] = b.SortPlan(
-            wider, (b.SortItem(var_of(wider.columns[-1])),)
-        )
-    return flow.facts.scan_sorts[id(rows)]
-
-
-def _with_ctids(flow: ValueFlow, rows: b.LogicalPlan, scan: b.Scan) -> b.LogicalPlan:
-    """Add a last column with a scan's ctids to each projection above the scan."""
-    if type(rows) is b.FilterPlan:
-        return replace(rows, input=_with_ctids(flow, rows.input, scan))
-    if type(rows) is not b.ProjectPlan:
+    ordered = [var_of(each) for each, mark in marks.items() if mark.sources & flow.known.ordered]
+    if not ordered:
+        flow.found.cut.update(source for mark in marks.values() for source in mark.sources)
         return rows
-    below = _with_ctids(flow, rows.input, scan)
-    ctid = of_row(CTID, scan) if below.columns == scan.columns else var_of(below.columns[-1])
-    column = flow.state.plan_columns.new("ctid", TID)
-    return b.ProjectPlan(below, (*rows.expressions, ctid), (*rows.columns, column))
+    is_scan = isinstance(below, b.TableScan | b.HierarchyScan) and not flow.state.needs.volatile
+    if is_scan:
+        return b.SortPlan(rows, (b.SortItem(ordered[0]),))
+    failing = refused(ordered[0], "ctid", "ordering the rows of a LIMIT without ORDER BY by")
+    return flow.as_visited(
+        b.FilterPlan(flow.visit(rows), b.NullTestExpr(failing, negated=False, type=BOOL))
+    )
 
 
 def sorted_rows(flow: ValueFlow, top: Any) -> b.LogicalPlan:

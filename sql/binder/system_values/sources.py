@@ -131,7 +131,9 @@ def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr
     if flow.state.needs.view_privileges and (source in known.shown or source in known.probed):
         value, address = (_guarded(flow, each, table, source) for each in (value, address))
     flow.note_address(bare := value, address)
-    if scan is not None and source in known.ranked:
+    # A view may hide rows after this step, and a remembered rank would tell that they exist.
+    is_guessable = bool(flow.state.needs.view_privileges) and source in known.probed
+    if scan is not None and source in known.ranked and not is_guessable:
         args = root_of(source), value, rank_in_row(flow, source, write_ranks.RANK_IF_KNOWN)
         value = b.CallExpr(write_ranks.REMEMBERED, args, TID)
     if source in known.shown:

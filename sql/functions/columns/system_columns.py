@@ -61,9 +61,6 @@ class RowFacts(Protocol):
     async def own_xid(self, *, is_kept: bool = True) -> int:
         """Return the transaction's xid. If it ``is_kept``, its rows will have that ``xmin``."""
 
-    async def may_be_id(self, xid: int) -> bool:
-        """Tell whether an xid may be that of a transaction. Few values of ``xmin`` pass."""
-
     async def xmin(self, table: Table, clustering: Row, when: Moment) -> int | None:
         """Return that of one of a row's versions."""
 

@@ -27,7 +27,8 @@ if TYPE_CHECKING:
 Use = Literal["choice", "sweep", "range", "resumption"]
 """What a comparison is for. A *choice* decides between two rows. A *sweep* pages through the sorted
 table, and a *range* has two ends, so both may put tied rows into any fixed order. A *resumption*
-has one bound and no sort: the bound may be the last row of a scan, which has the order of the keys.
+has no sort, and one bound or a LIMIT:
+the bound may be the last row of a scan, which has the order of the keys.
 """
 LEVEL: Final = (0, 1)
 """What ``position`` returns for equal ctids."""

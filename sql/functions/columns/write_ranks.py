@@ -47,7 +47,7 @@ def _rank(context: ExecutionContext, table: Table, timestamp: int, command: int)
     if table.clustered_index:
         raise unknown_order(
             "CLUSTER does not sort the rows of a table.",
-            "Order the rows by the columns of the index on which the table is clustered.",
+            "Order the rows by the index's columns, or use ALTER TABLE ... SET WITHOUT CLUSTER.",
         )
     if (since := context.cache.get((_rank, table.id))) is None:
         since = context.cache[_rank, table.id] = calls.row_facts(context).ordered_since(table)
@@ -100,14 +100,16 @@ def _is_named(ctid: Tid, table: Table, number: int, serial: int) -> bool:
 
 def _may_probe(context: ExecutionContext, table: Table) -> bool:
     """Tell whether the user may read all keys of a table, which a look-up would give away."""
-    catalog, names = context.catalog, [table.columns[at].name for at in table.clustering_key]
+    catalog, key = context.catalog, (table.columns[at] for at in table.clustering_key)
+    names = {each.name for each in (table.visible_columns if has_rowid(table) else key)}
     reached: Table | None = table
     while reached is not None:
-        if not is_restricted(catalog, reached) and all(
-            catalog.has_column_privilege(reached, "r", each.position)
+        readable = {
+            each.name
             for each in reached.visible_columns
-            if each.name in names or has_rowid(table)
-        ):
+            if catalog.has_column_privilege(reached, "r", each.position)
+        }
+        if readable and names <= readable and not is_restricted(catalog, reached):
             return True
         reached = catalog.snapshot.table(reached.parent_ids[0]) if reached.parent_ids else None
     return False
@@ -123,7 +125,7 @@ async def _looked_up(context: ExecutionContext, root_id: int, ctid: Tid) -> byte
         if written := await facts.find_version(table, key, is_named):
             return _rank(context, table, *written)
     raise unknown_order(
-        "The table does not tell when the row with this ctid was written.",
+        "The version with this ctid is gone or has moved, or you may not read its whole table.",
         "Read the table in pages by its key, or with a cursor.",
     )
 
