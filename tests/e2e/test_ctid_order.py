@@ -43,11 +43,11 @@ def with_chosen_keys(node: NodeProcess, *, is_one_commit=False) -> psycopg.Conne
         ("SELECT address, ctid FROM mail WHERE ctid = (SELECT min(ctid) FROM mail)", "z"),
         ("SELECT DISTINCT ON (ctid) address FROM mail ORDER BY ctid LIMIT 1", "z"),
         ("SELECT a.address FROM mail a, mail b WHERE (a.k, a.ctid) < (b.k, b.ctid)", "z"),
-        ("DELETE FROM mail WHERE ctid > (SELECT ctid FROM mail LIMIT 1) RETURNING address", "a"),
+        ("DELETE FROM mail WHERE ctid > (SELECT min(ctid) FROM mail) RETURNING address", "a"),
         *(
             (f"DELETE FROM mail WHERE ctid {choice} RETURNING address", "a")
             for choice in (
-                "<> (SELECT min(ctid) FROM (SELECT ctid FROM mail LIMIT 100) s)",
+                "<> (SELECT min(ctid) FROM (SELECT ctid FROM mail ORDER BY ctid LIMIT 100) s)",
                 "> (SELECT c FROM (SELECT ctid c FROM mail ORDER BY ctid LIMIT 9) s LIMIT 1)",
                 "NOT IN (SELECT ctid FROM mail, generate_series(1, 2) ORDER BY ctid LIMIT 2)",
                 "> (SELECT ctid FROM mail ORDER BY ctid LIMIT 2 - 1)",
@@ -258,17 +258,85 @@ def test_so_do_pages_with_an_end(node, source):
         check_refused(connection, page.format(*one(connection, page.format("(0,0)", end)), end))
 
 
-@pytest.mark.parametrize("rest", [", generate_series(1, 1)", "WHERE random() < 2"])
-def test_a_limit_that_cannot_be_sorted_gives_no_bound(node, rest):
+@pytest.mark.parametrize("rest", ["", ", generate_series(1, 1)", "OFFSET 1", "FOR UPDATE"])
+def test_a_limit_without_a_sort_gives_no_bound(node, rest):
     with with_chosen_keys(node) as connection:
         check_refused(connection, f"SELECT max(ctid) FROM (SELECT ctid FROM mail {rest} LIMIT 1) s")
 
 
-def test_a_range_of_pages_reads_no_more_than_its_limit(node):
-    claim = "SELECT ctid FROM t WHERE ctid >= '(0,0)' AND ctid < '(9,0)'"
+@pytest.mark.parametrize(
+    "batch",
+    [
+        "SELECT c FROM (SELECT ctid c, min(ctid) OVER () f FROM mail) z WHERE c > f LIMIT 9",
+        "SELECT ctid FROM mail WHERE ctid > '{first}' AND ctid <= '{last}' LIMIT 9",
+        "SELECT max(ctid) FROM mail WHERE ctid > '{first}' AND ctid <= '{last}' LIMIT 1",
+    ],
+)
+def test_it_still_ends_the_batch_of_a_purge(node, batch):
+    with with_chosen_keys(node) as connection:
+        first, last = one(connection, "SELECT min(ctid)::text, max(ctid)::text FROM mail")
+        purge = f"DELETE FROM mail WHERE ctid IN ({batch.format(first=first, last=last)})"
+        assert connection.execute(f"{purge} RETURNING address").fetchall() == [("a",)]
+
+
+@pytest.mark.parametrize(
+    ("probe", "sqlstate"),
+    [
+        ("SELECT id FROM top ORDER BY c", "0A000"),
+        ("SELECT (SELECT count(*) FROM top a, top b WHERE a.c <= b.c), c > '{}' FROM top", "0A000"),
+        ("SELECT n FROM (SELECT *, lag(c, 9, '{}') OVER () g FROM unkeyed) z WHERE c = g", "42501"),
+        (
+            """WITH RECURSIVE r (g, step) AS (SELECT '{}'::tid, 0 UNION SELECT c, 1 FROM r, unkeyed)
+                SELECT n FROM unkeyed, r WHERE c = g AND step = 0""",
+            "42501",
+        ),
+        ("SELECT n FROM unkeyed WHERE concat(c, '{0}') = concat('{0}', c)", "42501"),
+        ("SELECT n FROM unkeyed WHERE (c, '{0}'::tid)::text = ('{0}'::tid, c)::text", "42501"),
+        ("SELECT n FROM unkeyed, LATERAL (VALUES (c), ('{}')) z (g) WHERE c = g", "42501"),
+        ("SELECT n FROM unkeyed WHERE c = (array_append(ARRAY[c], '{}'))[2]", "42501"),
+    ],
+)
+def test_no_guess_beside_a_views_ctids_is_confirmed(node, probe, sqlstate):
+    with node.connect() as connection, connection.transaction(force_rollback=True):
+        connection.execute("""CREATE ROLE prober; GRANT USAGE ON SCHEMA public TO prober;
+            CREATE TABLE s (id serial PRIMARY KEY, n int); INSERT INTO s (n) VALUES (1), (2);
+            CREATE VIEW top WITH (security_barrier) AS SELECT ctid AS c, id FROM s ORDER BY n LIMIT 1;
+            CREATE VIEW unkeyed AS SELECT ctid AS c, n FROM s; GRANT SELECT ON top, unkeyed TO prober""")
+        (guess,) = one(connection, "SELECT ctid::text FROM s WHERE id = 2")
+        connection.execute("SET LOCAL ROLE prober")
+        with pytest.raises(psycopg.Error) as raised:
+            connection.execute(probe.format(guess))
+        assert raised.value.sqlstate == sqlstate
+
+
+def test_an_unsorted_limit_gives_no_bound_although_another_step_orders_its_rows(node):
+    text = """WITH y AS (SELECT ctid AS c FROM mail) SELECT address FROM mail
+        WHERE ctid >= (SELECT min(c) FROM y) AND ctid <= (SELECT max(c) FROM (TABLE y LIMIT 1) z)"""
+    with with_chosen_keys(node) as connection:
+        check_refused(connection, text)
+
+
+@pytest.mark.parametrize("rows", ["SELECT", "SELECT DISTINCT"])
+def test_no_error_about_a_ctid_tells_of_a_row_behind_a_barrier(node, rows):
     with node.connect() as connection:
-        connection.execute(KEYED_TABLES["none"].statements(4))
-        assert "Sort" not in str(connection.execute(f"EXPLAIN {claim} LIMIT 1").fetchall())
+        connection.execute("DROP SCHEMA IF EXISTS rewritten CASCADE")
+        connection.execute(f"""CREATE SCHEMA rewritten; SET search_path = rewritten;
+            CREATE TABLE s (id int PRIMARY KEY, more int); INSERT INTO s VALUES (1), (2);
+            CREATE TABLE allowed AS SELECT 1 AS id; CREATE VIEW shown WITH (security_barrier)
+            AS SELECT s.* FROM ({rows} ctid AS c, id FROM s) s JOIN allowed ON allowed.id - s.id = 0""")
+        (hidden,) = one(connection, "SELECT ctid::text FROM s WHERE id = 2")
+        connection.execute("ALTER TABLE s ALTER more TYPE bigint")
+        for probe in (f"c = '{hidden}'", "id = 2 AND c <> '(0,0)'", "id = 2 AND c <> '(0,1)'"):
+            assert one(connection, f"SELECT id FROM shown WHERE {probe}") is None
+        (fresh,) = one(connection, "SELECT c::text FROM shown")
+        assert one(connection, f"SELECT id FROM shown WHERE c = '{fresh}'") == (1,)
+
+
+def test_duplicates_can_be_removed_for_some_groups_at_a_time(node):
+    purge = """DELETE FROM mail USING (SELECT k, min(ctid) AS kept FROM mail GROUP BY k LIMIT 100) d
+        WHERE mail.k = d.k AND mail.ctid > kept RETURNING address"""
+    with with_chosen_keys(node) as connection:
+        assert connection.execute(purge).fetchall() == [("a",)]
 
 
 @pytest.mark.parametrize(

@@ -75,7 +75,7 @@ def call_result(
     if is_builtin and name in _IGNORING:
         return tuple(map(flow.address, args)), None
     if mark is None or (is_builtin and name in _PASSING):
-        return tuple(args), mark
+        return tuple(given(flow, each, mark) for each in args), mark
     if is_builtin and name in _PACKING:
         return tuple(args), mark.packed()
     if is_builtin or any((m := flow.mark(each)) and is_number(m, each.type) for each in args):

@@ -37,6 +37,8 @@ class PlanFacts:
         self.lockers: dict[b.Scan, int] = {}
         """For each of those, the ``id`` of the node that locks it."""
         self.definitions: dict[int, b.CteDefinition] = {}
+        self.hidden: set[int] = set()
+        """The ``id`` of each node within a view that is a security barrier."""
         self._copies: dict[int, list[b.OutputColumn]] = {}
         for node in walk(plan):
             if isinstance(node, b.TableScan | b.HierarchyScan):
@@ -50,6 +52,8 @@ class PlanFacts:
             elif type(node) is b.CteDefinition:
                 self.definitions[node.cte_id] = node
             elif type(node) is b.ProjectPlan:
+                if node.is_barrier:
+                    self.hidden.update(map(id, walk(node.input)))
                 self._note_copies(zip(node.columns, node.expressions, strict=True))
             elif type(node) is b.AggregatePlan:
                 self._note_copies(node.groups)
@@ -118,11 +122,6 @@ class ValueFlow:
             done = self._done[id(node)] = self._rules.get(type(node), _unlisted)(self, node)
         return done
 
-    def as_visited(self, node: b.LogicalPlan) -> b.LogicalPlan:
-        """Return a new node, which ``visit`` will leave as it is."""
-        self._done[id(node)] = node
-        return node
-
     def below(self, node: Any) -> Any:
         """Return a node with its children visited."""
         return transform_children(node, self.visit)
@@ -142,6 +141,8 @@ class ValueFlow:
         """Give an expression a mark, and return the expression."""
         if mark is not None:
             self._marks[id(value)] = value, mark
+            if mark.is_packed:  # The same value may contain a guess, and be compared.
+                self.found.probed |= mark.sources
         return value
 
     def note_column(self, column: b.OutputColumn, mark: Mark | None) -> None:

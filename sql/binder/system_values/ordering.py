@@ -156,7 +156,7 @@ def _note_bound(flow: ValueFlow, mark: Mark, name: str) -> write_order.Use:
     flow.found.probed |= mark.sources
     flow.found.bounded |= mark.sources
     flow.found.ends.update((root, name[0]) for root in roots(mark.sources))
-    if not flow.known.cut.isdisjoint(mark.sources):
+    if not flow.known.cut.isdisjoint(mark.sources & flow.known.shown):
         return "resumption"
     ends = {end for root, end in flow.known.ends if root in roots(mark.sources)}
     return "sweep" if "sorted" in ends else "range" if ends >= {"<", ">"} else "resumption"
@@ -164,7 +164,7 @@ def _note_bound(flow: ValueFlow, mark: Mark, name: str) -> write_order.Use:
 
 def _comparison(
     flow: ValueFlow, left: b.BoundExpr, right: b.BoundExpr, name: str
-) -> tuple[write_order.Comparison, tuple[b.BoundExpr, ...]]:
+) -> tuple[write_order.CtidComparison, tuple[b.BoundExpr, ...]]:
     """Return the comparison of a ctid with another tid, and its arguments."""
     mark = flow.any_mark((left, right))
     assert mark is not None
@@ -172,10 +172,11 @@ def _comparison(
     if flow.mark(right) is None:
         use = _note_bound(flow, mark, name)
     else:
-        flow.found.ordered |= mark.sources - mark.direct
+        for side in filter(None, map(flow.mark, (left, right))):
+            flow.found.ordered |= side.sources - side.direct
         if _is_end_of_page(flow, left) or _is_end_of_page(flow, right):
             use = "sweep"
-    comparison = write_order.Comparison(name, use, has_ordered_keys(flow, mark))
+    comparison = write_order.CtidComparison(name, use, has_ordered_keys(flow, mark))
     pairs = ((flow.bare(each), _rank_at_hand(flow, each)) for each in (left, right))
     return comparison, (_root(mark), *(each for pair in pairs for each in pair))
 
@@ -188,7 +189,7 @@ def compared(flow: ValueFlow, call: b.CallExpr, name: str) -> b.BoundExpr:
     mark = flow.mark(left)
     assert mark is not None
     if _is_page(right):  # All rows are on one side of a page, so no version is looked up.
-        comparison = write_order.Comparison(name, _note_bound(flow, mark, name), False)  # noqa: FBT003
+        comparison = write_order.CtidComparison(name, _note_bound(flow, mark, name), False)  # noqa: FBT003
         root = _root(mark)
         args: tuple[b.BoundExpr, ...] = (root, flow.address(left), _NO_RANK, right, _NO_RANK)
     else:

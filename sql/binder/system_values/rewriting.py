@@ -17,7 +17,7 @@ from sql.binder.system_values.flow import PlanFacts, ValueFlow
 from sql.binder.system_values.key_lookups import by_keys
 from sql.binder.system_values.marks import Findings
 from sql.binder.system_values.refusals import refused_for_storing
-from sql.binder.system_values.sources import given_rows
+from sql.binder.system_values.sources import given, given_rows
 from sql.binder.tree import transform_children, transform_plan
 from sql.catalog.base import FIRST_USER_ID
 
@@ -93,7 +93,9 @@ def _values(flow: ValueFlow, node: b.ValuesPlan) -> Any:
     node = flow.below(node)
     for row in node.rows:
         _note(flow, node.columns, row)
-    return node
+    marks = [flow.found.columns.get(each.id) for each in node.columns]
+    rows = (tuple(given(flow, *pair) for pair in zip(row, marks, strict=True)) for row in node.rows)
+    return replace(node, rows=tuple(rows))
 
 
 def _project_set(flow: ValueFlow, node: b.ProjectSet) -> Any:
@@ -126,6 +128,8 @@ def _set_operation(flow: ValueFlow, node: b.SetOperationPlan) -> Any:
 def _definition(flow: ValueFlow, node: b.CteDefinition) -> Any:
     node = flow.below(node)
     _copy(flow, node.columns, node.plan, node.step)
+    if node.step is not None and (mark := flow.any_mark(map(var_of, node.columns))):
+        flow.found.probed |= mark.sources  # One of its two queries may add any tid to the ctids.
     return node
 
 

@@ -10,7 +10,6 @@ from sql.binder.state import var_of
 from sql.binder.system_values import ordering
 from sql.binder.system_values.flow import is_correlated
 from sql.binder.system_values.key_lookups import may_repeat
-from sql.binder.system_values.refusals import refused
 from sql.functions.columns import write_order
 from sql.types.catalog import BOOL, INT8
 
@@ -110,29 +109,30 @@ def without_ties(flow: ValueFlow, rows: b.LogicalPlan, ties: Sequence[Tie]) -> b
     return _checked(*_flagged(flow, rows, ties), rows.columns)
 
 
-def _as_scanned(flow: ValueFlow, rows: b.LogicalPlan) -> b.LogicalPlan:
-    """Sort the input of a LIMIT as PostgreSQL scans it, if a later step orders its ctids.
+def _is_in_no_order(flow: ValueFlow, rows: b.LogicalPlan) -> bool:
+    """Tell whether a LIMIT on some rows takes them in the order of a scan."""
+    if isinstance(rows, b.ProjectPlan | b.FilterPlan):
+        return _is_in_no_order(flow, rows.input)
+    if type(rows) is b.CteScan and (query := flow.facts.definitions.get(rows.cte_id)):
+        return _is_in_no_order(flow, query.plan)
+    if type(rows) is b.AggregatePlan:  # Groups have no order, unless each is one row.
+        return flow.any_mark(var_of(column) for column, _ in rows.groups) is not None
+    return not isinstance(rows, b.SortPlan | b.LimitPlan)
 
-    Otherwise ``ctid <= (SELECT max(ctid) FROM (SELECT ctid FROM t LIMIT 10) s)`` takes more rows.
-    Such ctids fail unless the input is a plain scan, whose other rows may be read without effect.
+
+def _cut(flow: ValueFlow, rows: b.LogicalPlan) -> list[b.BoundExpr]:
+    """Note that a LIMIT takes the first rows of a scan, which PostgreSQL has in the order of ctids.
+
+    Returns checks that fail if a later step orders those ctids. Otherwise
+    ``ctid <= (SELECT max(ctid) FROM (SELECT ctid FROM t LIMIT 10) s)`` would take more rows.
     """
-    marks = {each: mark for each in rows.columns if (mark := flow.known.columns.get(each.id))}
-    below = rows
-    while isinstance(below, b.ProjectPlan | b.FilterPlan | b.GuardedPlan):
-        below = below.input
-    if not marks or type(below) is b.SortPlan or type(below) is b.LimitPlan:
-        return rows
-    ordered = [var_of(each) for each, mark in marks.items() if mark.sources & flow.known.ordered]
-    if not ordered:
-        flow.found.cut.update(source for mark in marks.values() for source in mark.sources)
-        return rows
-    is_scan = isinstance(below, b.TableScan | b.HierarchyScan) and not flow.state.needs.volatile
-    if is_scan:
-        return b.SortPlan(rows, (b.SortItem(ordered[0]),))
-    failing = refused(ordered[0], "ctid", "ordering the rows of a LIMIT without ORDER BY by")
-    return flow.as_visited(
-        b.FilterPlan(flow.visit(rows), b.NullTestExpr(failing, negated=False, type=BOOL))
-    )
+    checks: list[b.BoundExpr] = []
+    for value in map(var_of, rows.columns):
+        sources = _sources(flow, value)
+        flow.found.cut |= sources
+        if sources & (flow.known.ordered - flow.found.ordered):
+            checks.append(b.CallExpr(write_order.UNSORTED, (value,), BOOL))
+    return checks
 
 
 def sorted_rows(flow: ValueFlow, top: Any) -> b.LogicalPlan:
@@ -142,13 +142,15 @@ def sorted_rows(flow: ValueFlow, top: Any) -> b.LogicalPlan:
     while type(sort) in _ABOVE_SORT and type(sort) not in steps:
         steps[type(sort)] = sort
         sort = sort.input
-    if b.LimitPlan in steps and b.DistinctPlan not in steps:
-        sort = _as_scanned(flow, sort)
     checks: list[b.BoundExpr] = []
     if type(sort) is b.SortPlan:
         rows, checks = _sort(flow, sort, steps)
     else:
-        rows = flow.visit(sort)
+        elsewhere, flow.found.ordered = flow.found.ordered, set()  # So it has those of the input.
+        rows, limit = flow.visit(sort), steps.get(b.LimitPlan)
+        if limit is not None and limit.limit is not None and _is_in_no_order(flow, sort):
+            checks = _cut(flow, rows)
+        flow.found.ordered |= elsewhere
     for step in reversed(steps.values()):
         rows = replace(step, input=rows)
         if type(step) is b.LimitPlan:

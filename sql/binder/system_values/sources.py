@@ -125,15 +125,15 @@ def _ctid(flow: ValueFlow, call: b.CallExpr, scan: b.Scan | None) -> b.BoundExpr
         address = of_scan(calls.ADDRESS, scan, last.qualifier, "ctid", call.span)
         if when := flow.facts.locked.get(scan):
             value = _after_lock(flow, call, calls.LOCKED_CTID[when], scan)
-    if source in known.sought:
+    # A barrier may hide rows after this step, so nothing may be noted that tells of one of them.
+    is_hidden = id(scan) in flow.facts.hidden
+    if source in known.sought and not is_hidden:
         copy = b.CallExpr(calls.in_form_of(call.function, calls.MAY_BE_COPY), call.args, BOOL)
         value = b.CallExpr(given_ctids.SOUGHT, (root_of(source), value, copy), TID)
     if flow.state.needs.view_privileges and (source in known.shown or source in known.probed):
         value, address = (_guarded(flow, each, table, source) for each in (value, address))
     flow.note_address(bare := value, address)
-    # A view may hide rows after this step, and a remembered rank would tell that they exist.
-    is_guessable = bool(flow.state.needs.view_privileges) and source in known.probed
-    if scan is not None and source in known.ranked and not is_guessable:
+    if scan is not None and source in known.ranked and not is_hidden:
         args = root_of(source), value, rank_in_row(flow, source, write_ranks.RANK_IF_KNOWN)
         value = b.CallExpr(write_ranks.REMEMBERED, args, TID)
     if source in known.shown:

@@ -56,6 +56,19 @@ UNTIED: Final = Function(
 """``f(is_tied, batch size)`` is true, or raises 0A000 for a tied row that is taken alone."""
 
 
+def _unsorted(ctid: Datum) -> bool:
+    if ctid is None:
+        return True
+    raise unknown_order(
+        "A LIMIT without ORDER BY has taken them in the order of their keys.",
+        'Add "ORDER BY ctid" before that LIMIT.',
+    )
+
+
+UNSORTED: Final = Function(0, "is_null", (ANY,), BOOL, _unsorted, volatility="stable", strict=False)
+"""``f(ctid)`` is true for NULL, and otherwise raises 0A000."""
+
+
 @weak_cache
 def self_ordered(sql_type: SqlType) -> Function:
     """Return ``f(value)`` for a tid that no table has just given, or an array or a row with one.
@@ -104,7 +117,7 @@ ROW_ON_PAGE: Final = Function(
 """``f(bound, key)``: whether the bound names a page; NULL for the far side of an outer join."""
 
 
-class Comparison(NamedTuple):
+class CtidComparison(NamedTuple):
     """``<`` or one of its kin, between two tids of one hierarchy."""
 
     name: str
@@ -152,14 +165,14 @@ COMPARISONS: Final = {
     stable_function(f"written_{holds.__name__}", BOOL, each.holds): each
     for name, holds in _HOLDS.items()
     for use in ("choice", "sweep", "range", "resumption")
-    for each in (Comparison(name, use, is_ordered) for is_ordered in (False, True))
+    for each in (CtidComparison(name, use, is_ordered) for is_ordered in (False, True))
 }
 """By their functions, which are ``f(root table id, ctid, rank, other tid, other rank)``."""
 COMPARING: Final = {each: function for function, each in COMPARISONS.items()}
 
 
 @cache
-def position(comparison: Comparison) -> Function:
+def position(comparison: CtidComparison) -> Function:
     """Return the function with the same arguments for a field in a comparison of rows."""
     return stable_function("write_position", TID, comparison.position)
 

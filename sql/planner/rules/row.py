@@ -57,8 +57,10 @@ from sql.planner.walk import (
     shows_join,
     substitute,
     used_columns,
+    walk,
 )
 from sql.types.catalog import ANY as _ANY_TYPE
+from sql.types.catalog import TID
 
 _COSTLY: Final = frozenset(("ts_headline", "to_tsvector"))
 """Each call parses a document."""
@@ -106,6 +108,11 @@ def plan_filter(
     return self.finish(self.plan(plan.input, own + stable, below, want), volatile)
 
 
+def _has_tid(condition: b.BoundExpr) -> bool:
+    """Tell whether a condition may check a ``ctid``: its error would tell of a hidden row."""
+    return any(getattr(node, "type", None) is TID for node in walk(condition))
+
+
 def plan_project(
     self: Planner, plan: b.ProjectPlan, conditions: list[Any], needed: set[int], want: Want
 ) -> PlanNode:
@@ -118,7 +125,9 @@ def plan_project(
     }
     pushed, kept = [], []
     for condition in conditions:
-        may_leak = plan.is_barrier and not is_leakproof(condition)
+        may_leak = plan.is_barrier and (
+            not is_leakproof(condition) or _has_tid(substitute(condition, mapping))
+        )
         stays = is_volatile(condition) and not shows_join(plan)
         if may_leak or stays or used_columns(condition) & opaque:
             kept.append(condition)

@@ -20,10 +20,10 @@ SELECT id FROM chosen WHERE (k, ctid) > (1, (SELECT place FROM seen WHERE id = '
 SELECT id FROM chosen WHERE ctid > coalesce((SELECT max(ctid) FROM chosen WHERE k = 1), '(0,0)') ORDER BY id;
 SELECT id FROM chosen WHERE ctid > coalesce((SELECT max(ctid) FROM chosen WHERE k = 9), '(0,0)') ORDER BY id;
 SELECT id FROM (SELECT id, ctid AS c FROM chosen UNION ALL SELECT NULL, '(0,0)') s ORDER BY c;
--- A LIMIT without a sort takes the first rows in that order, if their ctids become bounds.
-SELECT id FROM chosen WHERE ctid <= (SELECT max(ctid) FROM (SELECT ctid FROM chosen LIMIT 2) s) ORDER BY id;
-SELECT id FROM drawn WHERE ctid <= (SELECT ctid FROM drawn OFFSET 1 LIMIT 1) ORDER BY id;
-SELECT id FROM chosen a WHERE ctid > (SELECT ctid FROM chosen b WHERE a.k = b.k LIMIT 1) ORDER BY id;
+-- So are the ends of pages and the first of some duplicates.
+SELECT id FROM chosen WHERE ctid <= (SELECT max(ctid) FROM (SELECT ctid FROM chosen ORDER BY ctid LIMIT 2) s) ORDER BY id;
+SELECT id FROM drawn WHERE ctid <= (SELECT ctid FROM drawn ORDER BY ctid OFFSET 1 LIMIT 1) ORDER BY id;
+SELECT id FROM chosen a WHERE ctid > (SELECT ctid FROM chosen b WHERE a.k = b.k ORDER BY ctid LIMIT 1) ORDER BY id;
 -- The rows that a statement writes have their places too.
 WITH w AS (UPDATE chosen SET k = k WHERE id = 'e' RETURNING ctid AS c) SELECT count(*) FROM w, chosen WHERE ctid < c;
 SELECT id FROM chosen WHERE ctid > (SELECT place FROM seen WHERE id = 'e') ORDER BY ctid;
