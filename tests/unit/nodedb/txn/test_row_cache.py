@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from nodedb.kv.caches.row_cache import CACHE_SHARE, CachedBatch, RowCache
+from nodedb.kv.keys import index_prefix
 from nodedb.runtime.memory import NodeMemory, Usage
 from sql.executor.node import row_bytes
 from sql.executor.store import KeySpan
@@ -52,6 +53,17 @@ def test_the_third_scan_does_not_read_the_engine(monkeypatch: pytest.MonkeyPatch
     assert found == ROWS
     found.clear()
     assert session.rows() == ROWS
+
+
+def test_a_raft_snapshot_replaces_the_cached_rows() -> None:
+    node = filled(rows=ROWS)
+    session = Session(node)
+    assert session.rows() == session.rows() == ROWS
+    ((first_key, _),) = node.group.rows.scan(index_prefix(UNIQUE.storage_id, 1), b"\xff" * 8, 1)
+    node.group.rows.delete(first_key)  # A snapshot arrives without the commits that made it.
+    node.group.save()
+    node.group.reload()
+    assert session.rows() == ROWS[1:]
 
 
 def test_scan_without_columns_caches_almost_nothing() -> None:
