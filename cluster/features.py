@@ -96,5 +96,7 @@ VERSIONED_CTIDS: Final = Feature(22, "0.7.0")
 """A ``ctid`` names a version of its row, and a row's stamp may have that version's serial."""
 CORRECTED_EXPRESSIONS: Final = Feature(22, "0.7.0")
 """Stored keys have PostgreSQL's collations of inlined bodies and rows, trigrams and Turkish i."""
+RECOVERED_BLOCKS: Final = Feature(22, "0.7.0")
+"""A new leader restores the row locks of the last one, and a gateway runs a lost block again."""
 ORDERED_RAISE: Final = Feature(22, "0.7.0")
 """The log refuses a join or a catalog change that was checked before the version was raised."""

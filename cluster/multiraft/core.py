@@ -156,6 +156,13 @@ class MultiRaft:
         """Wake the groups that a node leads, which others say is gone or unreachable."""
         self._wake([core for core in self._asleep.values() if core.leader_id == node_id], now)
 
+    def on_connection_closed(self, node_id: int, now: float) -> None:
+        """Have the groups that a node leads elect soon: a killed process closes its sockets."""
+        self.on_node_lost(node_id, now)
+        for core in self._awake.values():
+            if core.leader_id == node_id:
+                core.hurry(now)
+
     def wake_all(self, now: float) -> None:
         """Wake every quiescent group."""
         self._wake(list(self._asleep.values()), now)

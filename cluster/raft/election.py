@@ -24,10 +24,12 @@ from cluster.raft.message import (
     VoteResponse,
 )
 from cluster.raft.replication import Replication
-from cluster.raft.state import CANDIDATE, LEADER, PRE_CANDIDATE
+from cluster.raft.state import CANDIDATE, FOLLOWER, LEADER, PRE_CANDIDATE
 
 WITHDRAWN_TIMEOUTS: Final = 3
 """A withdrawn replica leaves so many election timeouts to the others before it campaigns."""
+TURN_TICKS: Final = 2
+"""Voters that hurry campaign so many ticks after each other."""
 
 
 class Election(Replication):
@@ -35,8 +37,25 @@ class Election(Replication):
 
     _granted: set[int]
     _refused: set[int]
+    _hurries_until = 0.0
 
     # Campaigning
+
+    def hurry(self, now: float) -> None:
+        """Campaign as soon as the promises allow, because the leader's connection has closed.
+
+        It is only a hint: any message from the leader restores the usual timeout. The voters take
+        turns by their ids, so that their votes rarely split.
+        """
+        config, voters = self.config, sorted(set(self.configuration.voters) - {self.leader_id})
+        if self.role is FOLLOWER and self.node_id in voters and not self.is_withdrawn:
+            free_at = max(
+                self._leader_heard_at + config.election_timeout_seconds_min,
+                now + config.beat_seconds,  # A leader that lives has time to answer.
+            )
+            turn = voters.index(self.node_id) * TURN_TICKS * config.tick_ms / 1000
+            self._election_deadline = min(self._election_deadline, free_at + turn)
+            self._hurries_until = free_at + config.election_timeout_seconds_min
 
     def campaign(self, now: float) -> None:
         """Start an election, by pre-vote, unless this replica leads, or has promised not to.
@@ -57,6 +76,8 @@ class Election(Replication):
         self.leader_id = NOBODY
         self.is_quiescent = False
         self._reset_election_deadline(now)
+        if now < self._hurries_until:  # The others' promises may last a little longer.
+            self._election_deadline = now + 2 * TURN_TICKS * self.config.tick_ms / 1000
         self._granted = {self.node_id}
         self._refused = set()
         if self._has_won():

@@ -40,6 +40,8 @@ NOTIFY_LOG: Final = 39
 NOTIFY_BACKLOG: Final = 40
 NOTIFY_ANSWERED: Final = 172
 QUESTION: Final = 111
+HELD_LOCKS: Final = 41
+KEPT_LEASES: Final = 42
 
 # Streams. The number 1 is retired.
 SNAPSHOT: Final = 2
@@ -76,6 +78,8 @@ METHOD_NAMES: Final = {
     NOTIFY_BACKLOG: "notify backlog",
     NOTIFY_ANSWERED: "notify answered",
     QUESTION: "question",
+    HELD_LOCKS: "held locks",
+    KEPT_LEASES: "kept leases",
 }
 STREAM_NAMES: Final = {
     SNAPSHOT: "snapshot",

@@ -26,6 +26,7 @@ from typing import TYPE_CHECKING, Any, Final
 from msgspec.structs import replace
 
 from nodedb.pgwire.answer_guard import AnswerGuard
+from nodedb.pgwire.block_notes import BlockNotes
 from nodedb.pgwire.connection import Connection
 from nodedb.pgwire.cycle import QueryCycle
 from nodedb.pgwire.fast_answers import FastAnswers
@@ -33,6 +34,7 @@ from nodedb.pgwire.forwarding import carried_locks, reading_blocks
 from nodedb.pgwire.forwarding.channel import Channel
 from nodedb.pgwire.forwarding.remote_socket import OptionTrial, RemoteSocket
 from nodedb.pgwire.messages.errors import ConnectionLost, FatalError, log_unless_expected
+from nodedb.pgwire.repeated_block import RepeatedBlock
 from nodedb.runtime.errors import LeaderChanged, StoreCorrupted, SurelyNotCommitted
 from nodedb.runtime.waiter import Waiter
 from nodedb.session import state
@@ -110,6 +112,9 @@ class ForwardedSession:
         except Exception:
             node.forget(session)
             raise
+        self._notes = BlockNotes(session)
+        self._repeated: RepeatedBlock | None = None
+        self._is_last_step = self._ends_in_commit = False
         self._channel: Channel | None = None
         self._done: Waiter[None] = Waiter()
         self.is_in_batch = False
@@ -238,8 +243,23 @@ class ForwardedSession:
         self._wire.start_batch()
         if self._take_request(header):
             return
+        tape = self._notes.tape
+        tape.is_on = header.is_journaled
+        if tape.drawn:
+            tape.drawn = []
+        if header.replay is not None:
+            self._repeat(header.replay)
         if data:
             self.connection.receive(data)
+
+    def _repeat(self, step: f.ReplayStep) -> None:
+        if step.run is not None:
+            self._repeated = RepeatedBlock(self.context, self._notes.tape, step.run)
+            self.connection.cycle.may_answer_directly = False  # ``admit`` has to start it.
+        assert self._repeated is not None
+        self._repeated.begin_batch(step)
+        self._is_last_step = step.is_last
+        self.context.block.record_request = self._forbid_effects
 
     def _reason_to_refuse(self) -> str:
         node = self._node
@@ -265,7 +285,9 @@ class ForwardedSession:
             block.record_request = self._forbid_effects if self._may_refuse else None
             return False
         self._home_request = self._homes.requests.named(self.gateway_epoch, *header.at_home)
-        block.record_request = self._record
+        block.record_request, self._ends_in_commit = self._record, header.ends_in_commit
+        if header.ends_in_commit:
+            return False
         if block.state == "idle":
             block.commits_with_answer = True
         elif block.state == "open" and not block.has_waiting_checks() and self._try_record():
@@ -340,7 +362,7 @@ class ForwardedSession:
     def _recorded(self) -> bytes:
         """Return the rest of the answer, and the session's state as the commit will leave it."""
         data = b""
-        if self.context.block.commits_with_answer:
+        if self.context.block.commits_with_answer or self._ends_in_commit:
             data = bytes(self._wire.out) if self._draft is None else self._draft
         if len(data) > RECORDED_BYTES_MAX:
             if self._draft is None:
@@ -472,18 +494,21 @@ class ForwardedSession:
         with_texts = self._wire.encoding is not None
         changes = self._sync.export_changes(is_in_block=not is_idle, with_texts=with_texts)
         pinned, acquired = self._tied_state()
+        shown = self._node.transactions.shown_timestamp()
+        reading = None if is_idle or pinned else self._reading_block()
         end = f.BatchEnd(
             number,
             self.session.transaction_status.decode(),
             changes,
             session.block.catalog_index,
-            self._node.transactions.shown_timestamp(),
+            shown,
             pinned,
             acquired,
             acquired is None and session.advisory_locks.are_any_held,
             (),
-            None if is_idle or pinned else self._reading_block(),
+            reading,
             None if is_idle else self._slot_vshard(),
+            None if is_idle or not self._notes.tape.is_on else self._note(reading, shown),
         )
         for frame in f.frames(f.END, end, data):
             self._send(frame)
@@ -506,6 +531,19 @@ class ForwardedSession:
         block = reading_blocks.describe(session, self._told_version)
         self._told_version = None if block is None else session.settings.version
         return block
+
+    def _note(self, reading: f.ReadingBlock | None, shown: int) -> f.BlockNote | None:
+        """Describe the batch for the gateway's journal, unless ``reading`` says all."""
+        block, notes, repeated = self.context.block, self._notes, self._repeated
+        transaction = block.transaction
+        assert transaction is not None
+        if repeated is not None:
+            self._repeated = None if self._is_last_step else repeated
+            return repeated.end_batch(notes.describe(transaction, shown))
+        is_described = reading is not None and not reading.is_serializable
+        if is_described or (self._may_refuse and block.lasting_count == self._lasting_count):
+            notes.start(transaction)
+        return None if is_described else notes.describe(transaction, shown)
 
     def _slot_vshard(self) -> int | None:
         """Return where the block's COMMIT should be recorded, unless the gateway knows that."""
@@ -537,6 +575,17 @@ class ForwardedSession:
         """Wait for the epoch lease, under which the catalog that plans the batch is the newest."""
         if self.is_in_batch and self._may_refuse and not self.context.leadership.may_serve:
             await self._wait_for_lease()
+        if self._repeated is not None and not self._repeated.is_started:
+            await self._start_repeating(self._repeated)
+
+    async def _start_repeating(self, repeated: RepeatedBlock) -> None:
+        try:
+            await repeated.start()
+        except SqlError as error:
+            self._refuse(error.message)
+            raise ConnectionLost("refused") from error
+        assert self.context.block.transaction is not None
+        self._notes.start(self.context.block.transaction)
 
     async def _wait_for_lease(self) -> None:
         leadership, node = self.context.leadership, self._node
@@ -571,8 +620,13 @@ class ForwardedSession:
                 and not may_have_committed
             )
         )
+        self._notes.note_error(error)
+        # The gateway can run a block again that has lost its locks.
+        is_repeatable = self._notes.tape.is_on and not (self._may_refuse or may_have_committed)
         if self.is_in_batch and (
-            is_open or (is_harmless and self._may_refuse and not self._has_sent)
+            is_open
+            or (is_harmless and self._may_refuse and not self._has_sent)
+            or (is_harmless and is_repeatable and isinstance(error, LeaderChanged))
         ):
             self._wire.out.clear()
             self._refuse("its transaction has lost a leader", is_open=is_open)

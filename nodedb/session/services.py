@@ -167,8 +167,12 @@ class Services:
         session, sequences = self._session, self._session.node.sequences
         session.block.note_other_effects()
         if sequences.is_shared(sequence):
-            keeper = sequences.keeper_of(sequence)
-            value = await session.sequence_values.draw(sequence, keeper, session.interrupts)
+            draws, storage_id = session.draws, sequence.storage_id or sequence.id
+            if draws is None or (value := draws.earlier(storage_id)) is None:
+                keeper = sequences.keeper_of(sequence)
+                value = await session.sequence_values.draw(sequence, keeper, session.interrupts)
+            if draws is not None:
+                draws.note(storage_id, value)
         else:
             value = await sequences.next_value(sequence)
         session.sequence_values.note(sequence, value)

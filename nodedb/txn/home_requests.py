@@ -35,7 +35,11 @@ from nodedb.kv.keys import (
 from nodedb.kv.locks.table import ROW_UPDATE
 from nodedb.runtime.errors import LeaderChanged, StorageError
 from nodedb.runtime.waiter import Interrupts
-from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
+from nodedb.txn.groups.coordinator import (
+    PAUSE_SECONDS_MIN,
+    REQUEST_SECONDS,
+    next_pause,
+)
 from nodedb.txn.groups.refusals import outcome_unknown
 from nodedb.txn.rows.cursors.routed_keys import RoutedKeys
 from nodedb.txn.rows.routed_locker import RoutedLocker
@@ -114,7 +118,7 @@ class HomeRequests:
                 if manager.clock.monotonic() > deadline:
                     raise outcome_unknown() from error
                 await manager.pause(pause)
-                pause = min(2 * pause, PAUSE_SECONDS_MAX)
+                pause = next_pause(pause)
                 continue
             if answer is None:
                 raise outcome_unknown()

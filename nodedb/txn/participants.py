@@ -145,11 +145,24 @@ class Participants:
     """
 
     # Each lock reads these, and a slot is much cheaper to read than a default of the class.
-    __slots__ = ("__dict__", "__weakref__", "early", "last_local", "left_since", "spilled")
+    __slots__ = (
+        "__dict__", "__weakref__", "began", "claimed", "early", "last_local", "left_since",
+        "replayed_at", "spilled",
+    )  # fmt: skip
 
     epoch = 0
     """The epoch in which it began."""
     open_until = 0
+    issued = 0
+    """As in its ``Commit``, once it has sent one."""
+    is_claimable = True
+    """It has not been told that its commit is refused."""
+    was_claimed = False
+    is_journaled = False
+    """A gateway knows its locks, and may claim them unless their end is in the log (rule 198)."""
+    inherited: dict[bytes, tuple[int, int]] | None = None
+    """While it repeats a lost run: the group and the mode of each lock that that run had."""
+    give_back_count = 0
     timestamp_count = 0
     """How many timestamps its commit needs for a change record; 0 without one."""
     checked_at = 0
@@ -177,6 +190,11 @@ class Participants:
     ) -> None:
         self.id = timestamp
         self.snapshot = timestamp
+        self.began = coordinator.newest.value
+        self.claimed: dict[int, int] | None = None
+        """By group, the last term for which it has claimed its locks."""
+        self.replayed_at = 0
+        """While it repeats a lost run, the timestamp at which the present batch has read then."""
         self.level = level
         self.coordinator = coordinator
         self.lock_leases: dict[int, int] = {}
@@ -477,6 +495,7 @@ class Participants:
     def give_back(self, released: Sequence[Hashable]) -> None:
         """Let go of the rows among the last entries of ``Transaction.held``."""
         self.absent = None
+        self.give_back_count += 1
         if self.spilled is not None:
             self._give_back_spilled(self.spilled, released)
             return
@@ -518,6 +537,8 @@ class Participants:
         if early is not None:
             unclaimed = [(g, key) for key, (g, m) in early.asked.items() if modes.get(key, 0) < m]
             places = dict.fromkeys((*places, *unclaimed))
+        if self.inherited:  # A later batch of the lost run may have locked them again.
+            places = [place for place in places if place[1] not in self.inherited]
         for group_id, keys in keys_by_group(places).items():
             request = self._reduction(group_id, keys, self.lock_count)
             self.coordinator.later(self._unlock(group_id, request))
@@ -664,8 +685,9 @@ class Participants:
 
     async def rollback(self) -> None:
         """Forget everything, and free the locks."""
+        request = r.Release(self.id, 0, self.is_journaled)
         for group_id in sorted(self.asked | self.lock_leases.keys()):
-            self.coordinator.later(self._unlock(group_id, r.Release(self.id)))
+            self.coordinator.later(self._unlock(group_id, request))
         self._free_spilled()
 
     def _free_spilled(self) -> None:

@@ -8,6 +8,7 @@ import uuid
 from typing import Final
 
 from sql.catalog.packaging.modules import Module
+from sql.functions.context import ExecutionContext
 
 MODULE: Final = Module("uuid-ossp")
 _VOLATILE: Final = "VOLATILE STRICT PARALLEL SAFE"
@@ -25,14 +26,14 @@ for _name, _value in _CONSTANTS.items():
     MODULE.function(f"{_name}() RETURNS uuid")(lambda value=_value: value.bytes)
 
 
-@MODULE.function("uuid_generate_v1() RETURNS uuid", options=_VOLATILE)
-def _by_time_and_address() -> bytes:
-    return uuid.uuid1().bytes
+@MODULE.function("uuid_generate_v1() RETURNS uuid", options=_VOLATILE, context=True)
+def _by_time_and_address(context: ExecutionContext) -> bytes:
+    return context.drawn("uuid 1", uuid.uuid1().bytes)
 
 
-@MODULE.function("uuid_generate_v1mc() RETURNS uuid", options=_VOLATILE)
-def _by_time() -> bytes:
-    return uuid.uuid1(node=secrets.randbits(48) | _LOCAL_MULTICAST).bytes
+@MODULE.function("uuid_generate_v1mc() RETURNS uuid", options=_VOLATILE, context=True)
+def _by_time(context: ExecutionContext) -> bytes:
+    return context.drawn("uuid 1", uuid.uuid1(node=secrets.randbits(48) | _LOCAL_MULTICAST).bytes)
 
 
 @MODULE.function("uuid_generate_v3(namespace uuid, name text) RETURNS uuid")
@@ -40,9 +41,9 @@ def _by_md5(namespace: bytes, name: str) -> bytes:
     return uuid.uuid3(uuid.UUID(bytes=namespace), name).bytes
 
 
-@MODULE.function("uuid_generate_v4() RETURNS uuid", options=_VOLATILE)
-def _by_chance() -> bytes:
-    return uuid.UUID(bytes=secrets.token_bytes(16), version=4).bytes
+@MODULE.function("uuid_generate_v4() RETURNS uuid", options=_VOLATILE, context=True)
+def _by_chance(context: ExecutionContext) -> bytes:
+    return context.drawn("uuid 4", uuid.UUID(bytes=secrets.token_bytes(16), version=4).bytes)
 
 
 @MODULE.function("uuid_generate_v5(namespace uuid, name text) RETURNS uuid")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import sys
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol, TypeVar
 
 from sql.errors import OutOfMemory, ProgramLimitExceeded
 from sql.types.reference import ByReference
@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import LargeObject, Sequence, Table
     from sql.catalog.descriptors.subscriptions import Subscription
     from sql.catalog.snapshot import CatalogSnapshot
+    from sql.functions.draws import DrawTape
     from sql.functions.programs import Programs
     from sql.functions.replication_services import OriginServices, PublisherConnection
     from sql.functions.slot_services import SlotServices
@@ -438,6 +439,9 @@ class MemoryBudget:
         self.used_bytes -= count
 
 
+_Drawn = TypeVar("_Drawn", int, float, bytes, str)
+
+
 class ExecutionContext(ByReference):
     """Everything an execution may look at. Timestamps are microseconds since 2000-01-01 UTC.
 
@@ -451,6 +455,7 @@ class ExecutionContext(ByReference):
         "catalog",
         "checkpoint",
         "clock",
+        "draws",
         "format",
         "may_wait",
         "memory",
@@ -491,6 +496,8 @@ class ExecutionContext(ByReference):
         self.random = rng
         self.checkpoint = checkpoint
         self.cache: dict[object, Any] = {}
+        self.draws: DrawTape | None = None
+        """Set if the statement may have to run again in another process."""
         self.may_wait = True
         """False for a point statement: what it has read must hold until it has written."""
         self.allowance: Any = None
@@ -500,9 +507,13 @@ class ExecutionContext(ByReference):
         self.synchronous_calls = 0
         """Repeated plans that were run since the last checkpoint (``sql.executor.node``)."""
 
+    def drawn(self, kind: str, fresh: _Drawn) -> _Drawn:
+        """Return a value of a clock or of chance, or the one that a lost run has had instead."""
+        return fresh if self.draws is None else self.draws.choose(kind, fresh)
+
     def over(self, catalog: Catalog) -> ExecutionContext:
         """Return the same context with another catalog, and with a cache of its own."""
-        return ExecutionContext(
+        context = ExecutionContext(
             parameters=self.parameters,
             catalog=catalog,
             format_context=self.format,
@@ -515,6 +526,8 @@ class ExecutionContext(ByReference):
             rng=self.random,
             checkpoint=self.checkpoint,
         )
+        context.draws = self.draws
+        return context
 
     async def cluster_rows(self, view: str) -> SequenceOf[Row]:
         """Return the rows of a view that all nodes add to; they are asked once per execution."""

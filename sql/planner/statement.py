@@ -24,7 +24,7 @@ from sql.planner.point.point import point_plan, point_route
 from sql.planner.point.write_reach import write_reach
 from sql.planner.point.writes import write_route
 from sql.planner.rules.rules import HANDLERS
-from sql.planner.strategies import SHORTCUTS
+from sql.planner.strategies import POINT_PLANS, SHORTCUTS
 
 if TYPE_CHECKING:
     from sql.binder.bound import BoundStatement
@@ -54,7 +54,7 @@ def plan_statement(
         is_plain, new_id = planner.avoids(SHORTCUTS), count(_COPIED_COLUMNS).__next__
         bound = normalised(bound, planner.origins, new_id, is_plain=is_plain)
         root = _plan_root(planner, bound)
-        if is_plain:
+        if is_plain or planner.avoids(POINT_PLANS):
             plan = PhysicalPlan(bound.kind, bound.columns, root, None, planner.names)
             plan.guesses, plan.avoided = planner.guesses(), avoided
             return plan

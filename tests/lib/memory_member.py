@@ -213,7 +213,7 @@ class MemoryMember:
         )
         join_sessions(sessions, Scheduler(sessions), self, self.groups)
         self.activity = Activity(sessions, self.transport, self.address_of, self.view.leaving)
-        self.home_sessions = forward_to_homes(sessions, self, self.settings)
+        self.home_sessions = forward_to_homes(sessions, self, self.groups.router, self.settings)
 
     def _start(self) -> None:
         watchers = self.leadership, self.liveness, self.follower_reads

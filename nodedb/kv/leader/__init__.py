@@ -3,6 +3,7 @@
 Every replica of a data group has a ``GroupLeader`` (``group_leader``), which serves only while the
 replica leads. It consists of parts that each own their state. A part uses only parts above it:
 
+* ``claimed_locks``: restores the locks of a leader that has failed, before a term begins.
 * ``state``: the term, the lock holders (``holders``) and the pending writes (``pending``). It also
   checks the leader's lease, waits for outcomes and proposes entries for all other parts.
 * ``reads``: keys, scans and aggregates at a timestamp, with ``pushdown``.
@@ -34,7 +35,8 @@ Invariants, with their PROTOCOL rules:
 * A replica answers only while it has the leader's lease and has applied the first entry of its
   term. It checks that in the same synchronous step that looks at the state (rules 4, 37).
 * Pending writes and validations are valid for one term, and so are locks unless they are handed
-  over. What was validated in one term is never proposed in another (rules 3, 27, 28, 142).
+  over or claimed. What was validated in one term is never proposed in another (rules 3, 27, 28,
+  142, 198).
 * Validation is one step that never waits (rule 13). Its pending writes and read locks stay until
   the outcome is applied (rules 1, 2, 10).
 * A transaction has one outcome: the first decision in its primary's log (rule 22). Asking the

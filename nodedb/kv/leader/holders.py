@@ -2,9 +2,9 @@
 
 A transaction's locks have a *lock lease*: a number that is never used again, ``term:32 |
 count:32``. The lock lease ends with the transaction, when the transaction has been silent for too
-long, or with a term that does not hand it over (``nodedb.kv.leader.lock_hand_over``). A request
-that names an ended lock lease has lost its locks, even if a late request has taken the same ones
-again (PROTOCOL rules 27, 28, 33).
+long, or with a term after which it is neither handed over (``nodedb.kv.leader.lock_hand_over``) nor
+claimed (``nodedb.kv.leader.claimed_locks``). A request that names an ended lock lease has lost its
+locks, even if a late request has taken the same ones again (PROTOCOL rules 27, 28, 33).
 """
 
 from __future__ import annotations
@@ -75,6 +75,8 @@ class Holder(msgspec.Struct, eq=False):
     departures: KeyDepartures | None = None
     is_travelling: bool = False
     """Its rows are being logged for the next leader, so it may neither lock nor unlock any."""
+    former_lease: int = 0
+    """If it keeps the locks only for an heir, the lock lease that the heir has to name."""
 
 
 class Holders:
@@ -117,6 +119,20 @@ class Holders:
         self._next_lock_lease += 1
         self._all[transaction_id] = holder
         return holder
+
+    def revoke(self, holder: Holder) -> None:
+        """End a lock lease but keep its locks, under a number that no coordinator knows."""
+        holder.lock_lease, holder.former_lease = self._next_lock_lease, 0
+        self._next_lock_lease += 1
+        self.leave_line(holder)
+
+    def bequeath(self, holder: Holder, heir_id: int, epoch: int) -> None:
+        """Give all locks of a holder to another transaction, under a new lock lease."""
+        self.revoke(holder)
+        self._all[heir_id] = self._all.pop(holder.started)
+        holder.started, holder.deadlock_name, holder.epoch = heir_id, str(heir_id), epoch
+        holder.numbers, holder.number, holder.wait_number = {}, 0, -1
+        holder.seen_at = self._now()
 
     def take(self, holder: Holder, key: bytes, mode: int) -> bool:
         """Lock a key if nothing blocks it."""

@@ -6,7 +6,7 @@ virtual time.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -14,7 +14,9 @@ if TYPE_CHECKING:
     from nodedb.kv.leader.read_jobs import ReadJobs
     from nodedb.kv.replication.replicator import Replicator
     from nodedb.kv.requests import request as r
+    from nodedb.kv.requests.request_locks import LockClaim
     from nodedb.runtime.timers import Timers
+    from nodedb.runtime.waiter import Waiter
     from nodedb.storage.spill.space import SpillSpace
 
 
@@ -32,6 +34,16 @@ class NewestTimestamp:
     def observe(self, timestamp: int) -> None:
         """Record a timestamp that the oracle has issued."""
         self.value = max(self.value, timestamp)
+
+
+class Claimants(Protocol):
+    """The processes whose transactions may have had locks at a group's last leader."""
+
+    def gather(self, group_id: int, term: int) -> Waiter[list[LockClaim]]:
+        """Ask them all what they held in a term. The waiter is soon done, and never fails."""
+
+    def confirm(self, group_id: int, term: int, lock_leases: list[int]) -> None:
+        """Tell them which lock leases of earlier terms a term has begun with."""
 
 
 class LeaderHost(NamedTuple):
@@ -53,3 +65,4 @@ class LeaderHost(NamedTuple):
     read_jobs: ReadJobs
     """All leaders of the process share it."""
     spill: SpillSpace
+    claimants: Claimants | None = None

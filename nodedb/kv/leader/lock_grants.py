@@ -107,7 +107,7 @@ class LockGrants:
                     return None
         left = holders.left_keys
         moves = left.of(keys) if left.by_key else ()
-        return Granted(holder.lock_lease, versions, moves, -1, left.known_since)
+        return Granted(holder.lock_lease, versions, moves, -1, left.known_since, core.term)
 
     def take_another(
         self,
@@ -218,6 +218,7 @@ class LockGrants:
             holders.left_keys.of(taken),
             holder.wait_version if request.wait_ms else -1,
             holders.left_keys.known_since,
+            self._state.term,
         )
 
     def _version(self, request: TakeLocks, key: bytes) -> tuple[int, bytes | None]:

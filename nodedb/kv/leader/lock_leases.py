@@ -17,6 +17,7 @@ from nodedb.kv.leader.state import (
     handing_over,
 )
 from nodedb.kv.requests import request as r
+from nodedb.kv.requests.request_locks import InheritLocks
 
 READER_SECONDS: Final = 30.0
 """How long a node's report of its oldest snapshot holds back garbage collection."""
@@ -34,6 +35,7 @@ class LockLeases:
         """For each node, the oldest timestamp at which it may read, and when it reported that."""
         self.handlers: Handlers = {
             r.Release: self._release,
+            InheritLocks: self._inherit,
             r.Unlock: self._unlock,
             r.Touch: self._heartbeat,
         }
@@ -42,12 +44,38 @@ class LockLeases:
         await self._state.enter()
         transaction_id, lock_lease = request.transaction_id, request.lock_lease
         is_lost = not self._state.holders.has_lock_lease(transaction_id, lock_lease)
-        if self._pending.get(transaction_id) is None:
+        is_open = self._pending.get(transaction_id) is None
+        if is_open and request.is_logged and self._state.holders.get(transaction_id):
+            await self._state.take_away(transaction_id)
+        elif is_open:
             self._records.note_refused(transaction_id)
             self._state.free(transaction_id)
         if lock_lease and is_lost:
             raise Refusal(r.LOCK_LEASE_OVER)
         return r.Done()
+
+    async def _inherit(self, request: InheritLocks) -> r.Locked:
+        state = self._state
+        await state.enter()
+        if state.has_ended(request.epoch):
+            raise Refusal(r.FENCED)
+        if (heir := state.holders.get(request.heir_id)) is not None:
+            return r.Locked(heir.lock_lease, [])  # The request was repeated.
+        holder = state.holders.get(request.transaction_id)
+        if (
+            holder is None
+            or request.lock_lease not in (holder.lock_lease, holder.former_lease)
+            or holder in state.locks.spilled
+            or holder.chunk_count
+            or self._pending.get(request.transaction_id) is not None
+            or self._records.outcome(request.heir_id) is not None
+        ):
+            raise Refusal(r.LOCK_LEASE_OVER)
+        if state.is_handing_over or holder.is_travelling:
+            raise handing_over()
+        self._records.note_refused(request.transaction_id)
+        state.holders.bequeath(holder, request.heir_id, request.epoch)
+        return r.Locked(holder.lock_lease, [])
 
     async def _unlock(self, request: r.Unlock) -> r.Done:
         await self._state.enter()

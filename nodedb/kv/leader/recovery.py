@@ -1,7 +1,7 @@
 """How a group's leader ends the transactions whose coordinator has gone silent (PROTOCOL rule 24).
 
-The leader releases the locks of a transaction that is not prepared. For a prepared one it asks the
-primary group for the outcome; if it is the primary itself, it aborts the transaction. A primary
+The leader logs the abort of a transaction that is not prepared, and frees its locks. For a prepared
+one it asks the primary group for the outcome; if it is the primary itself, it aborts it. A primary
 that has decided to commit delivers that decision to the other participants, and then forgets it.
 """
 
@@ -58,7 +58,11 @@ class Recovery:
         records = self._records
         now = self._now()
         for transaction_id in () if self._state.is_handing_over else self._state.holders.silent():
-            self._state.free(transaction_id)
+            holder = self._state.holders.get(transaction_id)
+            if holder is not None and holder.epoch and self._pending.get(transaction_id) is None:
+                self.repair(transaction_id)
+            else:
+                self._state.free(transaction_id)
         for pending in self._pending:
             if pending.is_prepared and now - pending.since > self._state.overdue_seconds:
                 self.repair(pending.transaction_id)
@@ -108,6 +112,10 @@ class Recovery:
             answer = await self._ask(intent.primary, r.Status(transaction_id, known=intent.bound))
             if isinstance(answer, r.Ended) and answer.outcome >= 0:
                 await self._commits.finish(r.Finish(transaction_id, answer.outcome))
+        elif transaction_id in self._state.holders.silent() and not self._pending.get(
+            transaction_id
+        ):
+            await self._state.take_away(transaction_id)
 
     async def _tell(
         self, transaction_id: int, timestamp: int, groups: tuple[int, ...], term: int

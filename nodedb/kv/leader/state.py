@@ -5,7 +5,8 @@ term. It checks that in the same synchronous step in which it looks at the data 
 37), so every wait is followed by another check.
 
 Locks and pending writes live in memory and end with the term. A new term adopts the locks that the
-last one has handed over, and restores those of prepared transactions from their intents.
+last one has handed over, or else restores those that are claimed. It restores those of prepared
+transactions from their intents.
 """
 
 from __future__ import annotations
@@ -16,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from msgspec.structs import replace
 
+from nodedb.kv.leader.claimed_locks import ClaimedLocks
 from nodedb.kv.leader.holders import SILENCE_SECONDS, Holder, Holders
 from nodedb.kv.leader.pending import Pending
 from nodedb.kv.leader.pending_table import PendingTable
@@ -27,6 +29,7 @@ from nodedb.kv.log_commands import (
     Intent,
     LogCommand,
     LongIntent,
+    Outcome,
     TransactionCommand,
     encode_log_command,
 )
@@ -108,6 +111,7 @@ class LeaderState:
         group.handed.space, group.handed.run_later = host.spill, self.locks.run_later
         self.overdue_seconds = OVERDUE_SECONDS
         self.has_ended = host.has_ended
+        self.claimed = ClaimedLocks(group, host.claimants, host.has_ended)
         self.on_wait = host.on_wait
         self.begin_journal = host.begin_journal
         self.read_jobs = host.read_jobs
@@ -152,6 +156,9 @@ class LeaderState:
         if core.is_leader and not core.may_serve(self.now()):
             # The group was idle, or has a new leader: only a quorum can tell (rule 43).
             await self.replicator.read_index(self.group.group_id)
+        is_new = core.term != self.term and core.may_serve(self.now())
+        if is_new and self.claimed.are_missing(core.term, core.previous_term):
+            await self.claimed.gathered()
         return self.serve()
 
     def serve(self) -> int:
@@ -163,13 +170,15 @@ class LeaderState:
         if core.term != self.term:
             if not self.begin_journal():
                 raise Refusal(r.NOT_SERVED, detail="it is new, and its journal is not on yet")
+            if self.claimed.are_missing(core.term, core.previous_term):
+                raise Refusal(r.NOT_SERVED, detail="its leader is restoring the row locks")
             self._begin(core.term)
         elif self.is_sealed:
             raise handing_over()
         return self.term
 
     def _begin(self, term: int) -> None:
-        """Begin a term: all locks are lost, but those that were handed over or are prepared."""
+        """Begin a term: all locks are lost but those that are handed over, prepared or claimed."""
         for callback in self.on_begin:
             callback()
         before, self.term, self.began = self.holders, term, 0
@@ -179,6 +188,7 @@ class LeaderState:
             self.is_handing_over = self.is_sealed = False
         is_adopted = self.adopt_locks()
         prepared = [self._restored(intent) for intent in self.records.intents.values()]
+        self.claimed.restore(self.holders, term)
         if not is_adopted:
             self.holders.left_keys.doubt(self.group.last_timestamp)
             for holder in self.holders:  # They have reported their left keys to the last leader.
@@ -335,6 +345,24 @@ class LeaderState:
         self.pending.remove(transaction_id)
         if self.holders.get(transaction_id) is not None:  # An optimistic write has none.
             self.free(transaction_id)
+
+    async def take_away(self, transaction_id: int) -> None:
+        """Release locks whose end must be in the log, because they might be claimed (rule 198).
+
+        The transaction has to hold locks, and must not be committing here.
+        """
+        holder, term = self.holders.get(transaction_id), self.term
+        assert holder is not None
+        self.holders.revoke(holder)
+        self.records.note_refused(transaction_id)
+        # A claim is refused once a record that is newer than its first lock has been forgotten.
+        aborted_at = await self.allocate()
+        self.newest.observe(aborted_at)
+        if self.serve() != term or self.holders.get(transaction_id) is not holder:
+            return
+        record = Outcome(transaction_id, 0, is_decision=True, aborted_at=aborted_at)
+        if await self.propose(record, term, transaction_id):
+            self.end(transaction_id, term)
 
     def free(self, transaction_id: int) -> None:
         """Release a transaction's locks, unless its commit is under way."""

@@ -518,6 +518,12 @@ class Replicator:
         if self.raft.has_work:
             self._run_cycle()
 
+    def on_connection_closed(self, node_id: int) -> None:
+        """Have the groups that a node leads elect as soon as its leases allow."""
+        self.raft.on_connection_closed(node_id, self.now())
+        if self.raft.has_work:
+            self._run_cycle()
+
     def wake_all(self) -> None:
         """Wake every quiescent group."""
         self.raft.wake_all(self.now())

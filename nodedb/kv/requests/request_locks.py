@@ -19,6 +19,8 @@ class Release(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
 
     transaction_id: int
     lock_lease: int = 0
+    is_logged: bool = False
+    """A gateway may still claim the locks, so the log has to say that they have ended."""
 
 
 class Unlock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):
@@ -101,6 +103,37 @@ class NoteLeftKeys(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=3
     """More rows may leave their keys than the transaction has kept track of."""
 
 
+class LockClaim(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """The locks that a transaction had at a group's last leader."""
+
+    transaction_id: int
+    epoch: int
+    lock_lease: int
+    since: int
+    """A timestamp from before its first lock."""
+    modes: dict[bytes, int]
+    vshards: list[int] = []
+    number: int = 0
+    """That of its newest request for locks."""
+    issued: int = 0
+    """As in its ``Commit``, if it has sent one."""
+    is_orphaned: bool = False
+    """It comes from a gateway's journal, because the coordinator may be dead."""
+
+
+class InheritLocks(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=35):
+    """Give all locks of a lost run to the run that repeats it; answer ``Locked``.
+
+    The lost run can commit no more. The refusal ``LOCK_LEASE_OVER`` says that its locks have ended.
+    """
+
+    transaction_id: int
+    lock_lease: int
+    heir_id: int
+    epoch: int
+    """That of the heir."""
+
+
 class Granted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
     """The newest version of each key, as ``Locked`` has them; None if the lock is blocked.
 
@@ -114,6 +147,8 @@ class Granted(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=31):
     """The timestamp of the key's version when the request was queued; -1 if it was free."""
     known_since: int = 0
     """``left`` is complete above this timestamp."""
+    term: int = 0
+    """That of the leader. The next one has the locks only if they were claimed."""
 
 
 class Inspected(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=32):
@@ -125,5 +160,7 @@ class Inspected(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=32):
     known_since: int
 
 
-LockingRequest = Union[Release, Unlock, Touch, TakeLocks, TakeLostLock, InspectKeys, NoteLeftKeys]
+LockingRequest = Union[
+    Release, Unlock, Touch, TakeLocks, TakeLostLock, InspectKeys, NoteLeftKeys, InheritLocks
+]
 LockingAnswer = Union[Locked, Granted, Inspected]

@@ -67,7 +67,8 @@ class ClientBatch:
     """One batch. ``kept`` holds its messages as they were taken, while all of them fit."""
 
     relayed_digest: blake2b | None = None
-    """Of what the client has got before the batch's end."""
+    """Of what the client has got."""
+    _flush_count = 0
     _has_copied = False
     is_amid_message = False
     """The client has got the beginning of a message, and would take an error for its rest."""
@@ -110,6 +111,7 @@ class ClientBatch:
         tag = raw[0]
         self._ends_in_flush = tag == _FLUSH
         self._unanswered_flushes += self._ends_in_flush
+        self._flush_count += self._ends_in_flush
         if self.is_copying:
             if tag in _COPY_ENDS:
                 self.is_copying = False
@@ -170,6 +172,15 @@ class ClientBatch:
     def is_clients_turn(self) -> bool:
         """Tell whether the client awaits nothing of it, and has not ended it either."""
         return self._ends_in_flush and not self._unanswered_flushes and not self.is_closed
+
+    @property
+    def may_be_resent(self) -> bool:
+        """Tell whether its messages so far would get the same answer if they came at once."""
+        return self.is_kept and not (self.is_copying or self._has_copied or self.is_ended)
+
+    def note_resent(self) -> None:
+        """Note that its answer begins again."""
+        self._unanswered_flushes, self.relayed_digest = self._flush_count, None
 
     def skip_to_sync(self) -> None:
         """Note that the remote side skips to the next Sync, so a Query does not end the batch."""

@@ -29,7 +29,7 @@ from nodedb.pgwire.messages.templates import (
 from nodedb.session.context.prepared import PreparedStatement, declared_type
 from nodedb.session.execution import as_of, preparing
 from nodedb.session.execution.tenants import take_hint, tenant_by_key
-from nodedb.session.plans.execution_site import ExecutionSite, is_analyzed
+from nodedb.session.plans.execution_site import ExecutionSite, changes_transaction, is_analyzed
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.variables.settings import BY_NAME
 from nodedb.session.variables.variable_values import join_values
@@ -39,6 +39,8 @@ from sql.ast.utility import (
     CommitStatement,
     Explain,
     ReleaseSavepoint,
+    Rollback,
+    RollbackToSavepoint,
     Savepoint,
     SetVariable,
 )
@@ -60,8 +62,10 @@ _PASSIVE: Final = (m.Sync, m.DescribePortal, m.DescribeStatement)
 _ON_PORTALS: Final = (m.Bind, m.Execute, m.DescribePortal)
 _AROUND_STATEMENTS: Final = (Savepoint, ReleaseSavepoint)
 """Drivers send these in one batch with a block's first write."""
+_UNLOCKING: Final = (CommitStatement, Rollback, RollbackToSavepoint)
 _AFTER_BIND: Final = (DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC)
 _COMMIT_OR_COMMENT: Final = re.compile(r"\s*(?:commit|end|/\*|--)", re.IGNORECASE)
+_LAST_COMMIT: Final = re.compile(r";\s*(?:commit|end)\b[\s\w;]*$", re.IGNORECASE)
 _LONG_READ: Final = re.compile(r"\s*(?:declare\b|copy\b.*\bstdout\b)", re.IGNORECASE | re.DOTALL)
 
 
@@ -243,8 +247,8 @@ def bind_in(data: bytes) -> m.Bind | None:
 
 
 def may_be_commit(text: str) -> bool:
-    """Tell by its first word whether a text is worth parsing to find a COMMIT."""
-    return _COMMIT_OR_COMMENT.match(text) is not None
+    """Tell by its first and last words whether a text is worth parsing to find a COMMIT."""
+    return bool(_COMMIT_OR_COMMENT.match(text) or (";" in text and _LAST_COMMIT.search(text[-64:])))
 
 
 def begins_long_read(text: str, messages: Sequence[m.FrontendMessage] = ()) -> bool:
@@ -267,6 +271,18 @@ def only_commits(statements: Sequence[Statement | None] | None) -> bool:
     if statements is None or len(statements) != 1:
         return False
     return isinstance(statements[0], CommitStatement) and not statements[0].chain
+
+
+def ends_in_commit(statements: Sequence[Statement | None] | None) -> bool:
+    """Tell whether such a COMMIT follows other statements, of which none ends the block."""
+    if statements is None or len(statements) <= 1 or not only_commits(statements[-1:]):
+        return False
+    return not any(changes_transaction(each)[1] for each in statements[:-1])
+
+
+def may_unlock_midway(statements: Sequence[Statement | None] | None) -> bool:
+    """Tell whether other statements of a batch follow one that releases locks of its block."""
+    return any(isinstance(each, _UNLOCKING) for each in (statements or ())[:-1])
 
 
 def names_savepoints(statements: Sequence[Statement | None] | None) -> bool:

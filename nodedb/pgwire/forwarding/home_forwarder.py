@@ -14,12 +14,15 @@ on. Anything but a plain answer in one frame wakes the coroutine, which calls ``
 from __future__ import annotations
 
 import contextlib
+import math
+from hashlib import blake2b
 from typing import TYPE_CHECKING, Any, Final, TypeGuard
 
 from msgspec.structs import replace
 
 from nodedb.pgwire.forwarding import home_batches, home_losses
 from nodedb.pgwire.forwarding.batch import statements_in
+from nodedb.pgwire.forwarding.block_recovery import BlockRecovery
 from nodedb.pgwire.forwarding.carried_locks import CarriedLocks, is_needed_by
 from nodedb.pgwire.forwarding.destinations import NO_VSHARD
 from nodedb.pgwire.forwarding.home_batches import BatchSurvey
@@ -78,6 +81,7 @@ class HomeForwarder:
         self._transactions = session.context.node.transactions
         self._news = UpstreamNews(session)
         self._reading = ReadingCopy(session.context, forwarding)
+        self._recovery = BlockRecovery(self, session, connection.wire, homes)
         self._links = UpstreamLinks(session.context, forwarding, homes)
         self._link: ForwardingLink | None = None
         """That of the last batch. Only its upstream can have anything of the session open."""
@@ -89,13 +93,15 @@ class HomeForwarder:
         self._batch: HomeBatch | None = None
         self._surveys: dict[PreparedPlan, BatchSurvey] = {}
         """Of the prepared statements without a tenant that were sent at once."""
+        self._early: HomeBatch | None = None
+        """The next batch, if its client has begun to wait while its block ran again."""
         self._is_parked = False
         self._event: Waiter[None] | None = None
 
     @property
     def is_waiting(self) -> bool:
-        """Tell whether a batch has been sent, and is not answered yet."""
-        return self._batch is not None
+        """Tell whether ``finish`` is due: a batch is not answered yet, or a block is lost."""
+        return self._batch is not None or (self._link is None and self._recovery.has_batches)
 
     @property
     def is_away(self) -> bool:
@@ -117,11 +123,14 @@ class HomeForwarder:
         event, self._event = self._event, None
         if event is not None:
             event.set_result(None)
+        elif self._recovery.is_running:
+            self._recovery.wake()
 
     def let_go(self) -> None:
         """Give all upstreams up, because the session is over."""
         for link in list(self._links.by_node.values()):
-            self._give_up(link)
+            self.give_up(link)
+        self._recovery.end("unjournaled")
         if self._batch is not None and self._batch.locks is not None:
             self._batch.locks.release()
 
@@ -130,7 +139,7 @@ class HomeForwarder:
     def send_at_once(self, data: bytes) -> bool:
         """Send a packet to an upstream that the session has already; False: nothing was done."""
         link, session = self._link, self._session
-        if link is None or link.inbox or len(data) > SURVEYED_BYTES_MAX:
+        if link is None or link.inbox or self._early or len(data) > SURVEYED_BYTES_MAX:
             return False
         prepared = home_batches.sole_execution(session, data)
         if self._is_away:
@@ -224,6 +233,8 @@ class HomeForwarder:
         self._is_parked, self._event = False, None
         self._session.interrupts.unwatch(None)
         try:
+            if end.note is not None and self._batch is not None:
+                self._batch.relayed_digest = blake2b(data)
             self._take_end(link, end, {})
             self._homes.sent_count += 1
             self._forget_batch()
@@ -286,6 +297,8 @@ class HomeForwarder:
 
     async def _forward_next(self) -> bool:
         """Forward the next batch to the upstream that has the session's block or cursors."""
+        if self.is_waiting:
+            await self._recover_idle()
         session = self._session
         decoder = self._wire.decoder
         byte_count = decoder.buffered_bytes
@@ -293,13 +306,16 @@ class HomeForwarder:
         text = home_batches.text_of(session, messages)
         batch = HomeBatch(text, ExecutionSite.EFFECTS, None)
         batch.started_at = self._forwarding.clock.monotonic()
+        if self._early is not None:
+            batch.started_at, batch.cancel = self._early.started_at, self._early.cancel
+            self._early = None
         if self._comes_back_for(text, messages) and await self._take_back(batch):
             return False
         if home_batches.is_whole_batch(messages):
             if self._choice.counts_block:
                 self._count_in_block(messages, text)
             batch.add_whole(self._take_peeked(byte_count), messages)
-            if len(text) <= COUNTED_CHARACTERS_MAX and home_batches.may_be_commit(text):
+            if home_batches.may_be_commit(text) and len(text) <= COUNTED_CHARACTERS_MAX:
                 batch.statements = statements_in(self._front, batch)
         elif not take_messages(self._wire, batch):
             await self._wire.wait_input()
@@ -317,6 +333,43 @@ class HomeForwarder:
             self._front.request.end_elsewhere()
         return False
 
+    async def _recover_idle(self) -> None:
+        """Run a lost block again at once, since its locks would not wait for its client."""
+        batch = HomeBatch("", ExecutionSite.EFFECTS, None)
+        batch.started_at, holds_locks = math.inf, bool(self._recovery.copies.owners)
+        try:
+            is_back = await self._recovery.recover(self._choice.vshard, batch, was_sent=False)
+        finally:
+            if batch.started_at != math.inf:
+                self._early, self._session.is_running = batch, False
+        if holds_locks and not is_back:
+            raise pinned_lost(state.BLOCK_HOLDS_LOCKS)
+        if holds_locks and self._link is not None:
+            self._session.advisory_locks.are_held_elsewhere = self._link.is_relied_on = True
+            self._link.check()
+        self._look_at_link_soon(self._link)
+
+    async def _recover_for(self, batch: HomeBatch, *, was_sent: bool) -> bool:
+        """Run a lost block again, and send its batch anew. False: it has to be answered here."""
+        recovery = self._recovery
+        if not recovery.has_batches:
+            return False
+        if batch.has_effects or not home_losses.may_resend(self._front, batch, was_sent=was_sent):
+            recovery.end("effects" if batch.has_effects else "batch")
+            return False
+        self._is_away = True
+        if not await recovery.recover(self._choice.vshard, batch, was_sent=True):
+            self._is_away = False
+            return False
+        if batch.home_request is not None:
+            self._homes.requests.end(batch.home_request)
+        batch.home_request, batch.resent_count = None, batch.resent_count + 1
+        home_losses.expect_again(self._cycle, batch)
+        batch.note_resent()
+        assert self._link is not None
+        self._send(self._link, batch)
+        return True
+
     async def _take_back(self, batch: HomeBatch) -> bool:
         """Try to go on with a reading block here. A cancel meanwhile is noted in the batch."""
         self._front.request.begin_elsewhere(batch.text)
@@ -326,8 +379,9 @@ class HomeForwarder:
             self._session.is_running = False
         if is_back:
             self._is_away = False
+            self._recovery.end("unjournaled")
             if self._link is not None:
-                self._give_up(self._link)
+                self.give_up(self._link)
         return is_back
 
     async def _answer_in_block(
@@ -340,10 +394,17 @@ class HomeForwarder:
                 take_messages(self._wire, batch)
             may_repeat = home_losses.may_run_again(front, batch, was_sent=link is not None)
             if may_repeat and await reading.resume(batch):
+                self._recovery.end("unjournaled")
                 home_losses.run_here(self._cycle, front, batch, self._ms_since(batch.started_at))
                 return
         reading.take(None)
-        home_losses.answer_in_block(self._cycle, front, batch, answer, link)
+        try:
+            home_losses.answer_in_block(self._cycle, front, batch, answer, link)
+        except LeaderChanged as error:
+            self._recovery.explain(error)
+            raise
+        finally:
+            self._recovery.end("unjournaled")
 
     def _count_in_block(self, messages: Sequence[m.FrontendMessage], text: str) -> None:
         """Count a batch whose place is decided already."""
@@ -382,25 +443,38 @@ class HomeForwarder:
     async def finish(self) -> bool:
         """Answer the batch that has been sent. False: it is back in the input, to be run here."""
         link, batch = self._link, self._batch
+        if batch is None:
+            await self._recover_idle()
+            return True
         assert link is not None
-        assert batch is not None
         try:
-            outcome = await self._relay(link, batch)
-            link.end_watch()
-            if type(outcome) is f.BatchEnd:
-                await self._end(link, outcome)
-                return True
-            answer = await self._settle(link, batch, outcome)
-            if not answer:
-                self._take_interrupt(batch)
-            elapsed_ms, batch.has_effects = self._ms_since(batch.started_at), link.has_effects
+            while True:
+                outcome = await self._relay(link, batch)
+                link.end_watch()
+                if type(outcome) is f.BatchEnd:
+                    await self._end(link, outcome)
+                    return True
+                answer = await self._settle(link, batch, outcome)
+                if not answer:
+                    self._take_interrupt(batch)
+                batch.has_effects = link.has_effects
+                was_sent = type(outcome) is not f.RefusalHeader or outcome.is_open
+                if (
+                    answer
+                    or batch.is_first
+                    or not await self._recover_for(batch, was_sent=was_sent)
+                ):
+                    break
+                link = self._link or link
             if not batch.is_first:
-                await self._answer_in_block(batch, answer, link)
+                await self._answer_in_block(batch, answer, link if was_sent else None)
                 return False
+            self._recovery.end("unjournaled")
+            elapsed_ms = self._ms_since(batch.started_at)
             home_losses.answer_first(self._cycle, self._front, batch, answer, elapsed_ms)
             return bool(answer)
         except FatalError as ending:
-            self._give_up(link)
+            self.give_up(link)
             if batch.is_amid_message:
                 raise ConnectionLost("the session has ended amid a message") from ending
             is_said = isinstance(ending.error, StatementCompletionUnknown)
@@ -408,8 +482,9 @@ class HomeForwarder:
                 raise ended_in_doubt(ending.error) from ending
             raise
         except BaseException as error:
-            self._give_up(link)
+            self.give_up(link)
             self._reading.take(None)
+            self._recovery.end("batch")
             if batch.is_amid_message and isinstance(error, Exception):
                 raise ConnectionLost("the batch has failed amid a message") from error
             if self._pinned and isinstance(error, Exception) and type(error) is not ConnectionLost:
@@ -445,6 +520,9 @@ class HomeForwarder:
         while True:
             header = await pass_on(self._wire, link, batch) if link.inbox else None
             if type(header) is f.BatchEnd:
+                if self._wire.repeated is not None and self._wire.has_diverged():
+                    self._recovery.end("differs")
+                    return f.RefusalHeader("the batch has given another answer")
                 if header.state is not None and header.state.channels:
                     await self._session.node.notifications.skip_earlier()
                 self._take_end(link, header, batch.parsed)
@@ -489,13 +567,16 @@ class HomeForwarder:
             is_taken = await state.take_acquired(session, end.acquired)
             if not is_taken or (link.is_over and end.acquired.advisory_locks):
                 raise pinned_lost(HOLDS_LOCKS)
-            self._give_up(link)
+            self.give_up(link)
         if end.catalog_index:
             # It is committed: there is nothing to cancel any more.
             with contextlib.suppress(QueryCanceled, LeaderChanged):
                 await self._forwarding.wait_for_catalog(end.catalog_index, session.interrupts)
         self._cycle.end_batch(self._front, self._front.transaction_status)
-        if link.inbox or link.is_over:
+        self._look_at_link_soon(link)
+
+    def _look_at_link_soon(self, link: ForwardingLink | None) -> None:
+        if link is not None and (link.inbox or link.is_over):
             self._forwarding.timers.soon(lambda: self.on_link(link))
 
     async def _settle(
@@ -509,7 +590,8 @@ class HomeForwarder:
         session, request = self._session, batch.home_request
         if link.is_finished and type(refusal) is not f.RefusalHeader:
             raise ConnectionLost("the session has ended")  # Its last words have been passed on.
-        self._give_up(link)
+        self.give_up(link)
+        self._wire.has_diverged()  # An error may follow any part of an answer.
         self._homes.lost_count += 1
         if self._pinned:
             raise pinned_lost(self._pinned, may_have_committed=request is not None)
@@ -556,13 +638,18 @@ class HomeForwarder:
                 session.block.forwarded_state = "open"
             if batch.block is not None or len(batch.statements or ()) > 1:
                 self._reading.begin()
+                self._recovery.begin(batch.block)
                 link.may_refuse_answer = False  # The upstream would go on as if nothing had failed.
             changes = link.sync.export_changes()
             has_effects = batch.site is ExecutionSite.EFFECTS
             is_request = has_effects and batch.block is None and not batch.begins_block
         else:
+            if self._recovery.copies.owners:
+                self._recovery.before_sending(batch)
             is_open = session.block.forwarded_state == "open"
             is_request = is_open and home_batches.only_commits(batch.statements)
+            if is_open and not is_request and self._recovery.journal is not None:
+                is_request = batch.ends_in_commit = home_batches.ends_in_commit(batch.statements)
             if session.settings.new_defaults:
                 changes = link.sync.export_defaults()
         name = None
@@ -575,7 +662,17 @@ class HomeForwarder:
         link.batch_number += 1
         trace = "" if session.trace is None else session.trace.context
         elapsed_ms = self._ms_since(batch.started_at)
-        begin = f.BatchBegin(link.batch_number, changes, batch.block, elapsed_ms, None, trace, name)
+        begin = f.BatchBegin(
+            link.batch_number,
+            changes,
+            batch.block,
+            elapsed_ms,
+            None,
+            trace,
+            name,
+            is_journaled=self._recovery.journal is not None,
+            ends_in_commit=batch.ends_in_commit,
+        )
         if batch.hint:
             begin = replace(begin, hint=batch.hint, round_trips=session.interrupts.round_trips)
             session.interrupts.round_trips = 0
@@ -596,6 +693,8 @@ class HomeForwarder:
         self._is_away, self._pinned = end.status != "I" or bool(end.pinned), end.pinned
         if end.status != "I" or self._reading.block is not None:
             self._reading.take(end.reading)
+        if self._recovery.journal is not None:
+            self._recovery.take(link, self._batch, end, self._reading)
         vshard = end.slot_vshard
         if vshard is not None and self._homes.may_have_slots(vshard, session.database_id):
             self._choice.vshard = vshard
@@ -632,16 +731,32 @@ class HomeForwarder:
         link = self._links.by_node.get(upstream_id)
         if link is None or link.epoch != self._transactions.epoch:
             if link is not None:
-                self._give_up(link)
-            link = self._links.add(upstream_id, self, self._wire.settings.buffers)
-            if link is None:
+                self.give_up(link)
+            if (link := self._new_link(upstream_id)) is None:
                 return None
-            link.on_news = self._news.take
-            self._linked_timestamp = self._transactions.shown_timestamp()
         self._link = link
         return link
 
-    def _give_up(self, link: ForwardingLink) -> None:
+    def open_for_replay(self, node_id: int) -> ForwardingLink | None:
+        """Return a new link to a process, which becomes the session's upstream."""
+        if (earlier := self._links.by_node.get(node_id)) is not None:
+            self.give_up(earlier)
+        self._link = self._new_link(node_id)
+        return self._link
+
+    def _new_link(self, node_id: int) -> ForwardingLink | None:
+        link = self._links.add(node_id, self, self._wire.settings.buffers)
+        if link is not None:
+            link.on_news = self._news.take
+            self._linked_timestamp = self._transactions.shown_timestamp()
+        return link
+
+    def doubt_upstream(self) -> None:
+        """Find out soon whether the upstream lives, because a leader has failed."""
+        if self._link is not None:
+            self._link.check()
+
+    def give_up(self, link: ForwardingLink) -> None:
         """Close a link, unless it is closed. Its upstream then rolls back what is open."""
         if self._links.has(link):
             self._links.close(link)
@@ -654,7 +769,7 @@ class HomeForwarder:
     def on_unused(self, link: ForwardingLink) -> None:
         """Close a link that has had no new batch for long, unless the session depends on it."""
         if link is not self._link or not (self._is_away or self.is_waiting):
-            self._give_up(link)
+            self.give_up(link)
 
     def is_doubted(self) -> bool:
         """Tell whether a silent upstream should be given up soon."""
@@ -673,7 +788,10 @@ class HomeForwarder:
         if link is not self._link:
             link.inbox.clear()  # That copy of the session is idle, and may be out of date.
             if link.is_over:
-                self._give_up(link)
+                self.give_up(link)
+            return
+        if self._recovery.is_running:
+            self._recovery.wake()
             return
         if self._batch is not None:
             if not (self._is_parked and self._end_at_once(link)):
@@ -688,11 +806,14 @@ class HomeForwarder:
             self._wire.flush_if_idle()
         if not link.is_over:
             return
-        self._give_up(link)
+        self.give_up(link)
         if link.is_finished:
             self._connection.terminate(ConnectionLost("the session has ended"))
         elif self._pinned:
             self._connection.terminate(pinned_lost(self._pinned))
+        elif self._recovery.has_batches and self._recovery.copies.are_unbroken:
+            self._homes.avoid(link.node_id)
+            self._wire.stop_waiting()  # The coroutine then finds that ``finish`` is due.
         elif link.is_relied_on:
             self._connection.terminate(pinned_lost(state.BLOCK_HOLDS_LOCKS))
 

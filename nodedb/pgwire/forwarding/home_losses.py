@@ -7,6 +7,7 @@
     a write outside a block, or a COMMIT     is settled (``nodedb.txn.home_requests``): it is
                                              answered from its record, or it surely did not commit
     a procedure that has committed midway    is stopped, and fails with 40003 (rule 164)
+    a batch of a block with a journal        is sent again, after that block (``replay``)
     any other batch of a block               fails with 40001, or 40003 if it may have committed
 
 A batch that has announced an effect outside its transaction never runs again, and gets 40001.
@@ -15,7 +16,9 @@ Each function answers the batch, puts it back into the connection's input, or ra
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
 
 from nodedb.pgwire.forwarding.batch import ClientBatch, is_timed, statements_in
 from nodedb.pgwire.forwarding.home_batches import (
@@ -44,6 +47,10 @@ if TYPE_CHECKING:
     from nodedb.session.session import Session
     from nodedb.txn.home_requests import HomeRequest
 
+_COMMITTED: Final = b"C\0\0\0\x0bCOMMIT\0"
+COMMITS_MAX: Final = 3
+"""A lone COMMIT is sent again so often. Any other batch may be what has ended its upstream."""
+
 
 class HomeBatch(ClientBatch):
     """A batch for an upstream, with what it takes to go on without that upstream."""
@@ -63,6 +70,9 @@ class HomeBatch(ClientBatch):
     """It is known to commit nothing, so its request need not be settled again."""
     cancel: QueryCanceled | None = None
     """A cancellation that was passed on."""
+    ends_in_commit = False
+    """It is a request with other statements before its COMMIT."""
+    resent_count = 0
 
 
 def answer_first(
@@ -113,6 +123,28 @@ def may_run_again(front: Session, batch: HomeBatch, *, was_sent: bool) -> bool:
     return not was_sent or not batch.may_commit or only_commits(batch.statements)
 
 
+def may_resend(front: Session, batch: HomeBatch, *, was_sent: bool) -> bool:
+    """Tell whether a batch may go to the upstream that has run its block again."""
+    if batch.statements is None:
+        batch.statements = statements_in(front, batch)
+    if batch.cancel is not None or batch.only_rolls_back or not batch.may_be_resent:
+        return False
+    if batch.resent_count >= (COMMITS_MAX if only_commits(batch.statements) else 1):
+        return False
+    # If the answers differ, the client gets 40001. By then nothing may have committed.
+    is_void = not was_sent or batch.home_request is not None
+    return not batch.may_commit or (is_void and not batch.has_relayed)
+
+
+def expect_again(cycle: QueryCycle, batch: HomeBatch) -> None:
+    """Keep the client from getting the part of a batch's answer that it has got already."""
+    if batch.has_relayed:
+        # If the answers differ, the client gets 40001. By then nothing may have committed.
+        digest = b"" if batch.relayed_digest is None else batch.relayed_digest.digest()
+        cycle.wire.flush()
+        cycle.wire.repeated = RepeatedAnswer(batch.relayed_bytes, digest)
+
+
 def _has_only_dml(batch: HomeBatch) -> bool:
     statements = batch.statements
     return statements is not None and all(each is not None and is_dml(each) for each in statements)
@@ -121,11 +153,7 @@ def _has_only_dml(batch: HomeBatch) -> bool:
 def run_here(cycle: QueryCycle, front: Session, batch: HomeBatch, elapsed_ms: int) -> None:
     """Put a batch back into the input. Its client does not get the same output twice."""
     session = front.context
-    if batch.has_relayed:
-        # If the answers differ, the client gets 40001. By then nothing may have committed.
-        digest = b"" if batch.relayed_digest is None else batch.relayed_digest.digest()
-        cycle.wire.flush()
-        cycle.wire.repeated = RepeatedAnswer(batch.relayed_bytes, digest)
+    expect_again(cycle, batch)
     raw = b"".join(batch.kept)
     if session.settings.statement_timeout_ms and is_timed(raw):
         session.timeouts.waited_ms = elapsed_ms
@@ -148,6 +176,10 @@ def answer_in_block(
         return
     # The COMMIT has taken effect. It gets its answer by ending an empty block here.
     session.block.forwarded_state = "idle"
+    if batch.ends_in_commit:
+        recorded = f.decode_recorded(answer)
+        _answer_from(cycle, front, batch, replace(recorded, data=recorded.data + _COMMITTED))
+        return
     take_recorded(session, f.decode_recorded(answer))
     if batch.has_relayed:
         raise outcome_unknown(None)

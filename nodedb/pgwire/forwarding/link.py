@@ -83,6 +83,11 @@ class ForwardingLink:
         self.is_on_hold = False
         self.is_relied_on = False
         """The session has advisory locks there, so silence counts between batches."""
+        self.is_repeating = False
+        """It runs a journal, so it must neither log nor have effects a second time."""
+        self.has_served = False
+        """The upstream has begun that run."""
+        self._is_checked = False
         self.may_refuse_answer = True
         """True if the batch leaves nothing behind, so an error here may replace its answer."""
         self.on_news: Callable[[f.Header | None, bytes], None] = lambda _header, _data: None
@@ -160,6 +165,15 @@ class ForwardingLink:
         if self._timer is None:
             self._timer = self._timers.later(PING_SECONDS, self._look)
 
+    def check(self) -> None:
+        """Give the upstream up unless it soon shows that it lives, also between batches."""
+        if self._timer is None:
+            self._silent_count, self._has_heard = 0, True
+        if not self._is_checked:
+            self._is_checked = True
+            if self._timer is None:
+                self._look()
+
     def end_watch(self) -> None:
         """Await nothing; the timer finds out by itself, for most answers come long before it."""
         self._is_watched = False
@@ -179,12 +193,12 @@ class ForwardingLink:
 
     def _look(self) -> None:
         self._timer = None
-        if self.is_over or not (self._is_watched or self.is_relied_on):
+        if self.is_over or not (self._is_watched or self.is_relied_on or self._is_checked):
             return
         # While reading is paused, silence means nothing.
         is_silent = not self._has_heard and not self._is_paused
         self._silent_count = self._silent_count + 1 if is_silent else 0
-        is_doubted = self._is_watched and self._is_doubted()
+        is_doubted = self._is_checked or (self._is_watched and self._is_doubted())
         limit = SILENCE_DEPOSED_SECONDS_MAX if is_doubted else SILENCE_SECONDS_MAX
         if self._silent_count * PING_SECONDS >= limit:
             self._channel.abort("no answer")
@@ -206,7 +220,11 @@ class ForwardingLink:
             self.on_broken(str(error))
             return
         if frame.kind == f.PONG:
-            pass  # It has broken the silence, which is all that it is for.
+            self._is_checked = False  # It has broken the silence, which is all that it is for.
+        elif self.is_repeating and frame.kind in (f.EFFECT, f.LOG):
+            if frame.kind == f.EFFECT:
+                self._channel.abort("the block has taken another course")
+                self.broken_by = "the block has taken another course"
         elif frame.kind in (f.HOLD, f.GO):
             self.is_on_hold = frame.kind == f.HOLD
         elif frame.kind == f.EFFECT:

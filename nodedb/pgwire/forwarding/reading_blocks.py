@@ -68,6 +68,12 @@ class ReadingCopy:
         self._last_catalog: CatalogSnapshot | None = None
         """The one at the last description, for a block that the next batch may chain to it."""
 
+    def as_base(self) -> tuple[ReadingBlock, CatalogSnapshot]:
+        """Return the block with its variables, and a catalog from before it, for a journal."""
+        assert self.block is not None
+        assert self._catalog is not None
+        return replace(self.block, variables=self._variables), self._catalog
+
     def begin(self) -> None:
         """Note that a block is about to leave."""
         self._catalog, self._variables = self._session.node.metadata.catalog, None
@@ -120,21 +126,29 @@ class ReadingCopy:
             timeouts.stop_statement()
 
     def _adopt(self, reading: ReadingBlock, catalog: CatalogSnapshot) -> None:
-        session, block = self._session, self._session.block
+        session = self._session
         if self._variables is not None:
             variables, session_user_id, user_id = self._variables
             defaults = session.settings.export().defaults
             session.settings.restore(replace(variables, defaults=defaults))
             roles.continue_as(session, session_user_id, user_id)
-        block.forwarded_state = "idle"
-        block.adopt(reading.started_at, has_snapshot=reading.has_snapshot)
-        transaction = block.transaction
-        assert transaction is not None
-        for relation_id in reading.relations:
-            session.node.transactions.locks.impose(transaction, relation_id, ACCESS_SHARE)
-        if reading.snapshot:
-            read_as_of(session, reading.snapshot, catalog)
-            block.first_catalog = catalog
-            # The read set has stayed at the upstream, so a later write cannot be validated.
-            transaction.has_unchecked_reads = reading.is_serializable
-        block.adopt_savepoints(reading.savepoints or ())
+        session.block.forwarded_state = "idle"
+        adopt_reading(session, reading, catalog)
+
+
+def adopt_reading(
+    session: SessionContext, reading: ReadingBlock, catalog: CatalogSnapshot | None
+) -> None:
+    """Open a block as it is described. ``catalog`` is one from before its snapshot, if known."""
+    block = session.block
+    block.adopt(reading.started_at, has_snapshot=reading.has_snapshot)
+    transaction = block.transaction
+    assert transaction is not None
+    for relation_id in reading.relations:
+        session.node.transactions.locks.impose(transaction, relation_id, ACCESS_SHARE)
+    if reading.snapshot:
+        read_as_of(session, reading.snapshot, catalog)
+        block.first_catalog = catalog or block.first_catalog
+        # The read set has stayed at the upstream, so a later write cannot be validated.
+        transaction.has_unchecked_reads = reading.is_serializable
+    block.adopt_savepoints(reading.savepoints or ())

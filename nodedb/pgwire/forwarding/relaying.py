@@ -41,11 +41,11 @@ async def pass_on(wire: ClientWire, link: ForwardingLink, batch: ClientBatch) ->
         elif batch.is_amid_message:
             wire.flush()  # Before the batch's end can arm a guard, which might drop the rest.
             batch.is_amid_message = False
-        if header is not None:
-            return header
         if data:
             batch.relayed_digest = batch.relayed_digest or blake2b()
             batch.relayed_digest.update(data)
+        if header is not None:
+            return header
         if kind == f.COPY_IN:
             batch.is_copying = True
         elif kind == f.SKIP:

@@ -21,6 +21,7 @@ from nodedb.server.member.groups.local_replicas import LocalReplicas, StoredGrou
 from nodedb.server.member.groups.moving import VshardMover
 from nodedb.server.member.groups.siblings import Siblings
 from nodedb.server.member.transactions.key_change_calls import KeyChangeCalls
+from nodedb.server.member.transactions.lock_claim_calls import LockClaimCalls
 from nodedb.server.member.transactions.room_calls import RoomCalls
 from nodedb.server.member.transactions.transaction_heartbeats import TransactionHeartbeats
 from nodedb.server.member.transactions.wait_calls import WaitCalls
@@ -115,6 +116,7 @@ class DataGroups:
         )
         self.router.coordinator.spill = transactions.spill
         self.router.relocation.pass_step = pass_step
+        self._claim_calls = LockClaimCalls(liveness, metadata, self.router)
         member.follower_reads.router = self.router
         self.replicas = LocalReplicas(*own, self.router, stored, self._make_leader, statement_count)
         self.mover = VshardMover(*own, self.router)
@@ -141,6 +143,7 @@ class DataGroups:
         self._replicator.decouple_groups()
         DecidedChanges(member, manager, self._metadata, self.router).attach(self.calls.requests)
         self.timestamps.attach(self.router, self._stored.shared_file)
+        self._claim_calls.attach()
         self.replicas.attach()
         self.calls.attach(self.router)
         WaitCalls(member, self.router).attach()
@@ -170,6 +173,7 @@ class DataGroups:
             begin_journal=partial(begin_journal, self._replicator, self._metadata, group),
             read_jobs=self._read_jobs,
             spill=self._transactions.spill,
+            claimants=self._claim_calls,
         )
         return GroupLeader(group, host)
 

@@ -564,7 +564,7 @@ class ClusterMember:
         node_id = self._node_of(address)
         if node_id:
             self._replicator.on_peer_unreachable(node_id)
-            self._replicator.on_node_suspected(node_id)
+            self._replicator.on_connection_closed(node_id)
 
     def liveness_of(self, node_id: int) -> str:
         """Return a node's state according to SWIM, or "" if SWIM does not know the node."""

@@ -12,6 +12,7 @@ from prometheus_client.core import (
 )
 
 from cluster.follower_read import ReadRefusal
+from nodedb.pgwire.forwarding.replay import REASONS
 from nodedb.txn.snapshots.replica_snapshots import Miss
 
 if TYPE_CHECKING:
@@ -92,6 +93,19 @@ def _forwarding(sessions: NodeContext) -> Iterator[Metric]:
         "Requests that the leader of a home or tenant has refused, or has not answered",
         value=0 if homes is None else homes.lost_count,
     )
+    yield CounterMetricFamily(
+        "nodedb_blocks_recovered",
+        "Transaction blocks of this node's clients that have run again after losing their upstream",
+        value=0 if homes is None else homes.recovered_count,
+    )
+    lost = CounterMetricFamily(
+        "nodedb_blocks_lost",
+        "Transaction blocks that have failed with 40001 because they could not run again",
+        labels=["reason"],
+    )
+    for reason in REASONS:
+        lost.add_metric([reason], 0 if homes is None else homes.unrecovered_counts[reason])
+    yield lost
 
 
 def _at_homes(sessions: NodeContext) -> Iterator[Metric]:

@@ -590,7 +590,9 @@ class NodeServer:
         )
         member.tasks.repeat("lost peers", TRY_PERIOD_SECONDS, self._activity.try_lost_peers)
         member.on_emptied = self._on_emptied
-        self._home_sessions = forward_to_homes(sessions, member, self._sql_settings())
+        self._home_sessions = forward_to_homes(
+            sessions, member, groups.router, self._sql_settings()
+        )
         self._note_standing()
         self.metadata.on_cluster_change.append(lambda _: self._note_standing())
         self._services.waits_for = member.change_over.waits_for

@@ -880,6 +880,11 @@ class TransactionBlock:
         return len(self._savepoints)
 
     @property
+    def innermost_savepoint(self) -> SavepointMark | None:
+        """The savepoint to which an error rolls back."""
+        return self._savepoints[-1] if self._savepoints else None
+
+    @property
     def in_subtransaction(self) -> bool:
         """Tell whether a savepoint is open."""
         return bool(self._savepoints)

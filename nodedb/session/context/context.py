@@ -62,6 +62,7 @@ if TYPE_CHECKING:
     from sql.catalog.descriptor import Table
     from sql.errors import SqlError
     from sql.functions.context import SessionServices
+    from sql.functions.draws import DrawTape
     from sql.planner import PhysicalPlan
     from sql.types.base import Datum
 
@@ -84,6 +85,7 @@ class SessionContext:
         "checkpoint",
         "client",
         "database_id",
+        "draws",
         "executed",
         "gateway",
         "has_on_commit_tables",
@@ -236,6 +238,8 @@ class SessionContext:
         # The running request, or the last one; see ``nodedb.session.request``.
         self.is_running = False
         self.query_text = ""
+        self.draws: DrawTape | None = None
+        """Only a forwarded session has one."""
         self.query_start = client.connected_at
         """When the request began, as a SQL timestamp: the value of statement_timestamp()."""
         self.state_change = client.connected_at
@@ -499,6 +503,7 @@ class SessionContext:
             checkpoint=self.checkpoint,
         )
         context.cache[DEFERRED] = self.block.deferred
+        context.draws = self.draws
         return context
 
     def result_columns(self, plan: PreparedPlan) -> tuple[ResultColumn, ...] | None:

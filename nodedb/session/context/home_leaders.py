@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from nodedb.runtime.clock import Clock
     from nodedb.txn.buffer.write_buffer import WriteBuffer
     from nodedb.txn.home_requests import HomeRequests
+    from nodedb.txn.sharding.router import Router
 
 AVOIDED_SECONDS: Final = 2.0
 """For this long nothing is forwarded to a process that was lost, or has refused."""
@@ -46,9 +47,17 @@ class HomeLeaders:
         members: Members,
         requests: HomeRequests,
         clock: Clock,
+        router: Router,
     ) -> None:
         self.members = members
         self.requests = requests
+        self.claims = router.claims
+        self.routing = router.routing
+        self.journal_bytes = 0
+        self.recovered_count = 0
+        """Blocks that have lost their upstream, and have run again."""
+        self.unrecovered_counts: Counter[str] = Counter()
+        """Those that have failed instead, by the reason."""
         self.sent_count = 0
         """Batches of this process's clients that upstreams have answered."""
         self.lost_count = 0
@@ -117,6 +126,23 @@ class HomeLeaders:
                 return 0
             del self._avoided[node_id]
         return node_id
+
+    def stand_in_for(self, vshard: int, try_count: int) -> int:
+        """Return another process to run a lost block, a different one with each try; 0: none.
+
+        Any process will do. The leader is the cheapest, and one that has just failed the worst.
+        """
+        now, leader_id = self._clock.monotonic(), self.leader_of(vshard)
+        others = {each.node_id for each in self._metadata.cluster.live_epochs.values()}
+        ranked = sorted(
+            others - {self._node_id},
+            key=lambda each: (
+                self._avoided.get(each, 0.0) > now or not self.members.is_alive(each),
+                self._avoided.get(each, 0.0) if try_count else each != leader_id,
+                each,
+            ),
+        )
+        return ranked[0] if ranked else 0
 
     def slot_beside(self, buffer: WriteBuffer, database_id: int) -> int | None:
         """Return a vshard that a transaction has written, if possible one that is led here."""

@@ -24,7 +24,7 @@ class TentativeWrite:
 
     __slots__ = (
         "_deferred", "_drawn", "_mark", "_outer", "_random", "_sequences", "_session",
-        "_transaction",
+        "_taped", "_transaction",
     )  # fmt: skip
 
     def __init__(self, session: SessionContext, transaction: Transaction) -> None:
@@ -36,6 +36,7 @@ class TentativeWrite:
         self._sequences: dict[int, Sequence] = {}
         values = session.sequence_values
         self._drawn = len(values.undo)
+        self._taped = 0 if session.draws is None else len(session.draws.drawn)
         self._outer, values.tentative = values.tentative, self.draw
 
     def draw(self, sequence: Sequence) -> int:
@@ -52,6 +53,8 @@ class TentativeWrite:
         value, put_back = drawn
         values.undo.append((put_back, values.undoing(sequence)))
         values.note(sequence, value)
+        if session.draws is not None:
+            session.draws.note(sequence.storage_id or sequence.id, value)
         return value
 
     def end(self, *, is_kept: bool) -> None:
@@ -67,6 +70,8 @@ class TentativeWrite:
             return
         session.node.transactions.rollback_to(transaction, self._mark, release_locks=True)
         session.block.deferred.restore(self._deferred)
+        if session.draws is not None:
+            session.draws.cut(self._taped)
         if self._random:
             session.random.restore(self._random)
         while len(undo) > self._drawn:

@@ -39,7 +39,7 @@ is not left to the stream's window, for CANCEL and PING have to get through.
 """
 
 import struct
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -183,6 +183,57 @@ class ReadingBlock(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """With the ids of its session user and role. None if the gateway has them already."""
 
 
+class BlockNote(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """What a batch of an open block has read at, locked and drawn, for its gateway's journal."""
+
+    started_at: int
+    snapshot: int
+    """A timestamp at which it would read the same again."""
+    holder: tuple[int, int, int, dict[int, int]] | None
+    """The transaction's name, its epoch, a timestamp before its locks, and its lock leases."""
+    rows: list[tuple[bytes, int, int]]
+    """The key, the group and the mode of each new row lock."""
+    relations: list[int]
+    has_all_rows: bool
+    """Locks were given back, so ``rows`` lists all that remain."""
+    drawn: list[tuple[str | int, Any]]
+    is_snapshot: bool
+    has_savepoints: bool
+    has_other_locks: bool
+    """It has strong table locks or DDL, which no later run inherits."""
+    advisory: tuple[int, list[tuple[tuple[str | int, ...], int]]] | None
+    """The upstream's epoch, and each advisory lock of the transaction with its mode."""
+    is_void: bool = False
+    """It has left nothing but an error that need not come again, such as a timeout."""
+    has_read_past: bool = False
+    """It was run again, at the snapshots of the lost run."""
+
+
+class LostRun(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """What an upstream needs before it runs a journal."""
+
+    started_at: int
+    holder: tuple[int, int, int, dict[int, int]] | None
+    rows: dict[bytes, tuple[int, int]]
+    """The group and the mode of each row lock."""
+    may_read_past: bool
+    needs_locks: bool
+    """It may read at the old snapshots only if it inherits all locks."""
+    base: ReadingBlock | None
+    """The block before the journal's first batch, unless that batch begins it."""
+    reads: list[tuple[int, list[bytes], list[tuple[bytes, bytes]]]]
+    """The read sets of that block, as in ``BlockSnapshot``."""
+
+
+class ReplayStep(msgspec.Struct, frozen=True, gc=False, array_like=True):
+    """Says that a batch comes from a journal. The first one has the lost run."""
+
+    snapshot: int
+    drawn: list[tuple[str | int, Any]]
+    is_last: bool
+    run: LostRun | None
+
+
 class GatewayFacts(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """What an upstream needs to show a session its client's node. It asks for the rest."""
 
@@ -276,6 +327,11 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """The tenant that the gateway has found in an index (``nodedb.session.execution.tenants``)."""
     round_trips: int = 0
     """Those that this has taken, for the statement's statistics."""
+    is_journaled: bool = False
+    """The gateway wants a ``BlockNote`` if the batch leaves a block open."""
+    ends_in_commit: bool = False
+    """The request has other statements before its COMMIT, whose answers it has to record."""
+    replay: ReplayStep | None = None
 
 
 class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -301,6 +357,7 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     reading: ReadingBlock | None = None
     slot_vshard: int | None = None
     """A vshard that the open block has written, so that a slot there adds no group to COMMIT."""
+    note: BlockNote | None = None
 
 
 class Cancel(msgspec.Struct, frozen=True, gc=False, array_like=True):

@@ -45,7 +45,7 @@ from sql.parser.rules import STANDARD, Rules
 from sql.planner.access_paths.predicates import REFUTED_SCANS
 from sql.planner.columnar.choice import COLUMNS, ROWS
 from sql.planner.rules.partitionwise import WHOLE_GROUPS, WHOLE_JOINS
-from sql.planner.strategies import SHORTCUTS, WAITING
+from sql.planner.strategies import POINT_PLANS, SHORTCUTS, WAITING
 from sql.types.io import FormatContext, RegNames
 from sql.versions import POSTGRES_15, VERSIONS, Change, PostgresVersion
 
@@ -158,6 +158,7 @@ class Settings:
         "is_only_timed",
         "is_read_only",
         "is_replaying",
+        "is_replaying",
         "is_replica",
         "is_serializable",
         "is_snapshot",
@@ -215,6 +216,7 @@ class Settings:
         self.is_serializable = False
         self.injects_errors = False
         self.compiled_plans = "auto"
+        self.is_replaying = False
         self.may_forward = True
         self.reads_at_replicas = True
         self.on_meaning_return: Callable[[], None] = lambda: None
@@ -865,6 +867,7 @@ def _set_methods(settings: Settings, _value: str) -> None:
     off = [name for name in _METHODS if settings.get(name) == "off"]
     strategies, columns = settings.get("nodedb.strategies"), settings.get("nodedb.columns")
     off += {"plain": [SHORTCUTS], "eager": [WAITING]}.get(strategies, [])
+    off += [POINT_PLANS] if settings.is_replaying else []
     settings.compiled_plans = settings.get("nodedb.compiled_plans")
     if strategies == "eager":  # It turns on nothing that is off.
         columns = "always" if columns == "on" else columns
@@ -874,6 +877,12 @@ def _set_methods(settings: Settings, _value: str) -> None:
     off += [REFUTED_SCANS] if settings.get("constraint_exclusion") == "on" else []
     settings.avoided_methods = frozenset(name.removeprefix("enable_") for name in off)
     _renew_meaning(settings)
+
+
+def follow_replay(settings: Settings, *, is_replaying: bool) -> None:
+    """Have only operators run statements while a lost block is repeated: they read at snapshots."""
+    settings.is_replaying = is_replaying
+    _set_methods(settings, "")
 
 
 def _set_rules(settings: Settings, _value: str) -> None:

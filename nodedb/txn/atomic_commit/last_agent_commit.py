@@ -52,11 +52,19 @@ class CommittingTransaction(Protocol):
     timestamp_count: int
     open_until: int
     """The highest commit timestamp that it may still get. Set when a request is repeated."""
+    issued: int
+    is_claimable: bool
+    was_claimed: bool
+    """Its locks were claimed at a new leader, which would not know of the last one's refusal."""
 
 
 def _has_rows(writes: list[Write]) -> bool:
     """Tell whether some writes have a table's row, and not only index entries and records."""
     return any(key[4:6] == _ROWS and _FIRST_TABLE <= key < RECORD_KEYS for _, key, _ in writes)
+
+
+def _has_committed(answer: r.Answer) -> bool:
+    return isinstance(answer, r.Ended) and answer.outcome > 0
 
 
 class LastAgentCommit(Waiter[int]):
@@ -91,7 +99,7 @@ class LastAgentCommit(Waiter[int]):
         self._leaders = leaders
         self._transaction = transaction
         self._modifications = modifications
-        self._issued = issued = leaders.newest.value
+        self._issued = transaction.issued = issued = leaders.newest.value
         # The primary releases its locks first, and contended rows tend to be locked last.
         for primary in reversed(transaction.lock_leases):
             if primary in writes:
@@ -216,6 +224,9 @@ class LastAgentCommit(Waiter[int]):
     async def _commit_again(self, request: r.Commit, first: r.Answer | None) -> None:
         try:
             answer, is_open = await self._repeat(self._primary, request, first)
+            while self._transaction.was_claimed and not _has_committed(answer):
+                self._transaction.was_claimed = False  # A delayed copy could still commit there.
+                answer, is_open = await self._repeat(self._primary, request, None)
         except CannotConnectNow as error:
             self._abort(error)
             return
@@ -256,6 +267,7 @@ class LastAgentCommit(Waiter[int]):
 
     def _abort(self, error: SqlError) -> None:
         if not self.done:
+            self._transaction.is_claimable = False
             for group_id in self._others:
                 self._leaders.later(self._leaders.tell(group_id, r.Finish(self._transaction.id, 0)))
             self.set_error(error)

@@ -28,6 +28,8 @@ class Preconditions:
     __slots__ = (
         "epoch",
         "id",
+        "is_claimable",
+        "issued",
         "lock_leases",
         "modifications",
         "open_until",
@@ -36,12 +38,14 @@ class Preconditions:
         "snapshot",
         "timestamp_count",
         "trace",
+        "was_claimed",
     )
 
     def __init__(self, name: int, epoch: int) -> None:
         self.id = self.snapshot = name
         self.epoch = epoch
-        self.open_until = self.timestamp_count = 0
+        self.open_until = self.timestamp_count = self.issued = 0
+        self.is_claimable = self.was_claimed = False
         self.payloads: dict[bytes, bytes | None] = {}
         """The expected payload of each key that it writes; None if the key must be absent."""
         self.modifications: Modifications = ()

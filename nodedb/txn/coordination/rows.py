@@ -218,7 +218,7 @@ class DistributedRows(Rows):
         """Read as of the last ``catch_up`` or ``catch_up_in``, or at the transaction's snapshot."""
         participants = self._router.participants_of(transaction)
         recent, last = self._router.batches.recent, participants.snapshot
-        timestamp = recent if recent > last else last
+        timestamp = participants.replayed_at or (recent if recent > last else last)
         transaction.snapshot = transaction.snapshot or timestamp
         if transaction.is_snapshot:
             timestamp = transaction.snapshot

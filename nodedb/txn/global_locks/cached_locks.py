@@ -7,14 +7,19 @@ the server, the cached lock acquires the lock.
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from collections import deque
+from itertools import islice
+from typing import TYPE_CHECKING, Final
 
 from nodedb.txn.global_locks.message import CachedLockOutcome, EntryName, PlaceCachedLock, WantLock
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Hashable
+    from collections.abc import Callable, Collection, Hashable
 
     from nodedb.kv.locks.table import LockRequest, LockTable
+    from nodedb.txn.global_locks.message import GlobalResource
+
+REMEMBERED_MAX: Final = 1024
 
 
 class StandIn:
@@ -40,12 +45,22 @@ class CachedLocks:
         self._places: dict[EntryName, LockRequest] = {}
         self._attempts: dict[EntryName, int] = {}
         """The attempt number of each cached lock that the current server has placed."""
+        self.placed_count = 0
+        self._placed: deque[GlobalResource] = deque(maxlen=REMEMBERED_MAX)
+
+    def may_have_placed(self, relations: Collection[int], earlier_count: int) -> bool:
+        """Tell whether anybody has asked for a strong lock on some relations since such a count."""
+        count = self.placed_count - earlier_count
+        newest = islice(reversed(self._placed), count)
+        return count > len(self._placed) or any(each in relations for each in newest)
 
     def place(self, message: PlaceCachedLock) -> None:
         """Bring a cached lock into the state that the server asks for."""
         name, want = message.name, message.want
         cached = self._cached_locks.setdefault(name, StandIn(name, want))
         self._attempts[name] = message.attempt
+        self.placed_count += 1
+        self._placed.append(want.resource)
         if want.is_granted:
             # If this cached lock is new here, this process's epoch is new too. Local holders of the
             # table belong to the ended epoch and cannot commit, so it need not wait.

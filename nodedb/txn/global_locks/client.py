@@ -74,7 +74,7 @@ class GlobalLockClient:
         """Releases that the server has not acknowledged: (position in the channel, session)."""
         self._channel: GlobalLockChannel | None = None
         self._inbox: deque[tuple[int, m.LockMessage]] = deque()
-        self._cached_locks = CachedLocks(locks, self._post)
+        self.cached_locks = CachedLocks(locks, self._post)
         self._numbers = count(1)
         self._wanted: dict[int, GlobalLockRequest] = {}
         self._wanted_ids: dict[int, tuple[m.WantIds, Waiter[int]]] = {}
@@ -112,7 +112,7 @@ class GlobalLockClient:
         """Cancel a request, unless its verdict has arrived."""
         if self._wanted.pop(pending.want.number, None) is not None:
             self._give_back(pending.want)
-            self._cached_locks.drop((self.epoch, pending.want.number))
+            self.cached_locks.drop((self.epoch, pending.want.number))
 
     def follow(self, owner: LockOwner) -> None:
         """Release at the server the locks that an owner no longer has in the local lock table."""
@@ -161,7 +161,7 @@ class GlobalLockClient:
     @property
     def is_awaited(self) -> bool:
         """Tell whether a local session is blocked until the server sends something."""
-        return bool(self._wanted or self._wanted_ids or self._cached_locks.waiting_sessions())
+        return bool(self._wanted or self._wanted_ids or self.cached_locks.waiting_sessions())
 
     def tick(self) -> None:
         """Report the epochs that block local sessions, or fail these if the server is silent."""
@@ -170,10 +170,10 @@ class GlobalLockClient:
             return
         if channel.silent_seconds >= SILENT_SECONDS_MAX:
             self._fail_requests(_no_server)
-            for request in self._cached_locks.waiting_sessions():
+            for request in self.cached_locks.waiting_sessions():
                 request.waiter.set_error(_no_server())
         elif not channel.silent_seconds:
-            self._post(m.StillWaiting(sorted(self._cached_locks.awaited_epochs())))
+            self._post(m.StillWaiting(sorted(self.cached_locks.awaited_epochs())))
 
     def close(self) -> None:
         """Stop, because the epoch has ended.
@@ -185,7 +185,7 @@ class GlobalLockClient:
         self.granted.clear()
         self._fail_requests(LeaderChanged)
         # Drop the cached locks only after the sessions queued behind them have got their errors.
-        self._timers.soon(self._cached_locks.end_listing)
+        self._timers.soon(self.cached_locks.end_listing)
         self.read.set_error(LeaderChanged())
 
     def _leave_server(self) -> None:
@@ -193,7 +193,7 @@ class GlobalLockClient:
             self._channel.close()
         self._channel = None
         self._inbox.clear()
-        self._cached_locks.begin_listing()
+        self.cached_locks.begin_listing()
         if self._given_back:
             self._forget_given_back(self._given_back[-1][0])
 
@@ -226,9 +226,9 @@ class GlobalLockClient:
                 epoch != self.epoch or number in self._wanted
             ):
                 self.on_cached_lock(message.want.resource)
-                self._cached_locks.place(message)
+                self.cached_locks.place(message)
             case m.DropCachedLock():
-                self._cached_locks.drop(message.name)
+                self.cached_locks.drop(message.name)
             case m.Echo():
                 self._post(m.Echoed(message.name))
             case m.IdsGiven() if message.number in self._wanted_ids:
@@ -236,7 +236,7 @@ class GlobalLockClient:
                 self._next_id = message.first + want.count
                 waiter.set_result(message.first)
             case m.AllListed():
-                self._cached_locks.end_listing()
+                self.cached_locks.end_listing()
                 self.read.set_result(None)
             case _:
                 pass  # ``_tell_all`` has answered a survey; the rest concerns finished requests.
@@ -250,7 +250,7 @@ class GlobalLockClient:
         if verdict.is_granted:
             self._locks.impose(owner, want.resource, want.mode)
             self.granted.setdefault(owner, {})[want.resource, want.mode] = want
-        self._cached_locks.drop((self.epoch, want.number))
+        self.cached_locks.drop((self.epoch, want.number))
         waiter.set_result(verdict)
 
     def _give_back(self, want: m.WantLock) -> None:

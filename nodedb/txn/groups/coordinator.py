@@ -29,11 +29,17 @@ REQUEST_SECONDS: Final = 10.0
 COMMIT_SECONDS: Final = 10.0
 PAUSE_SECONDS_MIN: Final = 0.01
 PAUSE_SECONDS_MAX: Final = 0.3
+_PAUSE_STEP_SECONDS: Final = 0.002
 FRESH_SECONDS: Final = 10.0
 """A commit starts from a timestamp no older than this, because abort records expire."""
 _EXPECTED: Final = SqlError, StorageError, TransportError, r.Unanswered
 FORGET_SECONDS: Final = 1.0
 """How long confirmed decisions are batched, because each ``Forget`` request is a log entry."""
+
+
+def next_pause(seconds: float) -> float:
+    """Return the pause before the next try. It grows slowly, or it would outlast an election."""
+    return min(max(seconds + _PAUSE_STEP_SECONDS, PAUSE_SECONDS_MIN), PAUSE_SECONDS_MAX)
 
 
 class Coordinator:
@@ -132,7 +138,7 @@ class Coordinator:
                 self.fresh_at = self.now()
                 return timestamp
             await self.pause(pause)
-            pause = min(2 * pause, PAUSE_SECONDS_MAX)
+            pause = next_pause(pause)
 
     async def refresh(self) -> None:
         """Make sure that the newest timestamp known here is a recent one. Raises 57P03."""
@@ -173,7 +179,7 @@ class Coordinator:
                 is_open = is_open and isinstance(request, _DECISIVE)
                 raise outcome_unknown() if is_open else unreachable(group_id, reason)
             await self.pause(pause)
-            pause = min(2 * pause, PAUSE_SECONDS_MAX)
+            pause = next_pause(pause)
 
     async def pause(self, seconds: float, unless: Waiter[None] | None = None) -> None:
         """Sleep, but no longer than until the waiter ``unless`` is completed."""

@@ -379,6 +379,10 @@ class Liveness:
             raise LeaderChanged
         return None
 
+    async def call_once(self, node_id: int, method: int, payload: bytes) -> bytes:
+        """Call a process, and neither repeat that nor suspect it. Raises TransportError."""
+        return await self._calls.call(node_id, 0, method, payload, lambda: True)
+
     async def ask_all(
         self, method: int, payload: bytes, *, as_leader: bool = False
     ) -> dict[int, bytes]:

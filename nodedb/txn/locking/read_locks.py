@@ -14,7 +14,7 @@ from nodedb.kv.locks.table import ACCESS_SHARE
 from sql.catalog.descriptor import Table
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Collection, Iterable
 
     from nodedb.kv.locks.table import LockTable
     from nodedb.txn.transaction import Transaction
@@ -42,6 +42,16 @@ def relations_read(locks: LockTable, transaction: Transaction) -> tuple[int, ...
 def are_unchanged(relations: Iterable[int], before: CatalogSnapshot, now: CatalogSnapshot) -> bool:
     """Tell whether two catalogs agree on some relations, as far as a reader depends on them."""
     return all(_for_readers(before.get(each)) == _for_readers(now.get(each)) for each in relations)
+
+
+def have_same_indexes(
+    relations: Collection[int], before: CatalogSnapshot, now: CatalogSnapshot
+) -> bool:
+    """Do as ``are_unchanged`` for statements that are planned anew, but read in the past."""
+    return are_unchanged(relations, before, now) and all(
+        getattr(before.get(each), "indexes", ()) == getattr(now.get(each), "indexes", ())
+        for each in relations
+    )
 
 
 def _for_readers(relation: AnyDescriptor | None) -> AnyDescriptor | None:

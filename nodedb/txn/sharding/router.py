@@ -16,6 +16,7 @@ from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.commit.decisions import Decisions
 from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.groups.local_groups import ColdKey, LocalGroups, NotLocal
+from nodedb.txn.groups.lock_claims import LockClaims
 from nodedb.txn.groups.refusals import unreachable
 from nodedb.txn.participants import Level, Participants
 from nodedb.txn.replicated.mirrors import Mirrors
@@ -82,6 +83,7 @@ class Router:
         self.may_keys_have_changed = may_keys_have_changed
         self.require_room = require_room
         self.has_lease = has_lease
+        self.claims = LockClaims(running)
         self.decisions = Decisions(running, coordinator)
         self.relocation = Relocation(running, coordinator, routing, self.decisions)
         self.mirrors = Mirrors(running, coordinator, routing, local)

@@ -63,16 +63,16 @@ def _hmac(data: str | bytes, key: str | bytes, name: str) -> bytes:
     return state.digest()
 
 
-@MODULE.function("gen_random_bytes(int4) RETURNS bytea", options=_VOLATILE)
-def _random_bytes(count: int) -> bytes:
+@MODULE.function("gen_random_bytes(int4) RETURNS bytea", options=_VOLATILE, context=True)
+def _random_bytes(context: ExecutionContext, count: int) -> bytes:
     if not 1 <= count <= RANDOM_BYTES_MAX:
         raise ExternalRoutineInvocationException("Length not in range")
-    return secrets.token_bytes(count)
+    return context.drawn(f"{count} bytes", secrets.token_bytes(count))
 
 
-@MODULE.function("gen_random_uuid() RETURNS uuid", options="VOLATILE PARALLEL SAFE")
-def _random_uuid() -> bytes:
-    return uuid.UUID(bytes=secrets.token_bytes(16), version=4).bytes
+@MODULE.function("gen_random_uuid() RETURNS uuid", options="VOLATILE PARALLEL SAFE", context=True)
+def _random_uuid(context: ExecutionContext) -> bytes:
+    return context.drawn("uuid 4", uuid.UUID(bytes=secrets.token_bytes(16), version=4).bytes)
 
 
 def _is_in_fips_mode() -> bool:

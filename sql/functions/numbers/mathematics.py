@@ -330,7 +330,7 @@ def _log_gamma(value: float) -> float:
 
 @implements("random()", context=True)
 def _random(context: ExecutionContext) -> float:
-    return context.random.random()
+    return context.drawn("random", context.random.random())
 
 
 @implements("setseed(float8)", context=True)

@@ -34,7 +34,8 @@ def draw(context: ExecutionContext, most: int) -> int:
     """Return a number from 0 to ``most``."""
     while most:
         if (drawn := context.random.getrandbits(most.bit_length())) <= most:
-            return drawn
+            # A larger number does not fit into the message that would carry it.
+            return drawn if most >> 64 else context.drawn(f"up to {most}", drawn)
     return 0
 
 
@@ -81,5 +82,9 @@ def _draw_digits(context: ExecutionContext, most: str, scale: int) -> str:
 @implements("random_normal(float8,float8)", context=True)
 def _normal(context: ExecutionContext, mean: float = 0.0, deviation: float = 1.0) -> float:
     """Transform two uniform numbers as Box and Muller do."""
-    radius = math.sqrt(-2.0 * math.log(1.0 - context.random.random()))
-    return deviation * (radius * math.sin(math.tau * (1.0 - context.random.random()))) + mean
+    radius = math.sqrt(-2.0 * math.log(1.0 - context.drawn("random", context.random.random())))
+    return (
+        deviation
+        * (radius * math.sin(math.tau * (1.0 - context.drawn("random", context.random.random()))))
+        + mean
+    )

@@ -40,9 +40,9 @@ def _uuid(version: int, bits: int) -> bytes:
     return (bits & ~_VERSION_AND_VARIANT | version << 76 | 2 << 62).to_bytes(16)
 
 
-@implements("gen_random_uuid()", "uuidv4()")
-def _random_uuid() -> bytes:
-    return _uuid(4, randbits(128))
+@implements("gen_random_uuid()", "uuidv4()", context=True)
+def _random_uuid(context: ExecutionContext) -> bytes:
+    return context.drawn("uuid 4", _uuid(4, randbits(128)))
 
 
 @implements("uuidv7()", "uuidv7(interval)", context=True)
@@ -63,7 +63,7 @@ def _ordered_uuid(context: ExecutionContext, shift: Interval | None = None) -> b
             detail="UUID version 7 supports timestamps from 1970-01-01 "
             "to approximately year 10889.",
         )
-    return _uuid(7, milliseconds << 80 | fraction << 64 | randbits(64))
+    return context.drawn("uuid 7", _uuid(7, milliseconds << 80 | fraction << 64 | randbits(64)))
 
 
 @implements("uuid_extract_version(uuid)")

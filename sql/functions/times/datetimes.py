@@ -504,12 +504,13 @@ def _now(context: ExecutionContext) -> int:
 
 @implements("statement_timestamp()", context=True)
 def _statement_timestamp(context: ExecutionContext) -> int:
-    return context.statement_timestamp
+    started_at = context.statement_timestamp
+    return started_at if context.draws is None else context.draws.statement_time(started_at)
 
 
 @implements("clock_timestamp()", context=True)
 def _clock_timestamp(context: ExecutionContext) -> int:
-    return context.clock()
+    return context.drawn("clock", context.clock())
 
 
 _DAY_NAMES: Final = ("Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat")
@@ -532,7 +533,7 @@ _MONTHS: Final = [
 @implements("timeofday()", context=True)
 def _time_of_day(context: ExecutionContext) -> str:
     zone = session_zone(context)
-    instant = context.clock()
+    instant = context.drawn("clock", context.clock())
     local = to_local(instant, zone)
     year, month, day, hour, minute, second, micros = timestamp_to_fields(local)
     weekday = _DAY_NAMES[day_of_week(local // USECS_PER_DAY)]

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.server.member.member import ClusterMember
     from nodedb.session.manager import SessionManager
+    from nodedb.txn.sharding.router import Router
 
 WATCH_SECONDS: Final = 0.25
 PING_SECONDS: Final = 1.0
@@ -39,13 +40,13 @@ MISSED_MAX: Final = 16
 
 
 def forward_to_homes(
-    sessions: SessionManager, member: ClusterMember, settings: PgWireSettings
+    sessions: SessionManager, member: ClusterMember, router: Router, settings: PgWireSettings
 ) -> HomeSessions:
     """Let this process be a gateway and an upstream. Call this before the member starts."""
     manager, liveness = sessions.transactions, member.liveness
     requests = HomeRequests(manager, liveness)
     homes = HomeLeaders(
-        sessions.node_id, sessions.metadata, _Members(member), requests, sessions.clock
+        sessions.node_id, sessions.metadata, _Members(member), requests, sessions.clock, router
     )
     assert sessions.forwarding is not None
     sessions.forwarding.homes = homes

@@ -20,7 +20,11 @@ from nodedb.kv.requests.sequence_requests import (
 )
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.groups.concurrent import interruptible
-from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
+from nodedb.txn.groups.coordinator import (
+    PAUSE_SECONDS_MIN,
+    REQUEST_SECONDS,
+    next_pause,
+)
 from nodedb.txn.groups.refusals import refusal_error, unreachable
 from nodedb.txn.liveness.calls import started
 from nodedb.txn.sequences.home_sequences import HomeSequences, setval_unknown
@@ -157,7 +161,7 @@ class HomeSequenceCalls:
             if coordinator.now() > deadline or coordinator.is_silent(group_id):
                 raise unreachable(group_id, reason or "it has no leader")
             await coordinator.pause(pause)
-            pause = min(2 * pause, PAUSE_SECONDS_MAX)
+            pause = next_pause(pause)
             answer = await self._send(home, request)
         return answer
 

@@ -107,6 +107,8 @@ async def rollback(session: SessionContext, statement: u.Rollback) -> Result:
         as_of.refuse_chain(session)
     session.block.times.end_block(session.query_start - session.block.started_at)
     characteristics = session.settings.characteristics()
+    if (participants := session.block.participants) is not None:
+        participants.is_journaled = False  # A block that runs again ends with this statement too.
     await roll_back(session)
     if statement.chain:
         _chain(session, characteristics)

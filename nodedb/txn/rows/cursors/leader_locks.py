@@ -32,7 +32,10 @@ from nodedb.kv.requests.request_locks import (
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.fibers import send_notices
 from nodedb.txn.groups.concurrent import interruptible
-from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MAX, PAUSE_SECONDS_MIN, REQUEST_SECONDS
+from nodedb.txn.groups.coordinator import (
+    REQUEST_SECONDS,
+    next_pause,
+)
 from nodedb.txn.groups.places import Version, keys_by_group
 from nodedb.txn.groups.refusals import refusal_error, unreachable
 from nodedb.txn.participants import EarlyState, RowWait, StrongerLock
@@ -173,6 +176,10 @@ class LeaderLocks:
                     elif answer.lock_lease:
                         participants.note_left(answer.left)
                         granted.append((group_id, some, answer))
+                if participants.claimed is not None:
+                    stale = [each for each in granted if self._is_unclaimed(each[0], each[2])]
+                    granted = [each for each in granted if each not in stale]
+                    keys += [key for _, some, _ in stale for key in some]
         except SqlError:
             participants.take_back((group_id, key) for group_id, some in asked for key in some)
             raise
@@ -391,7 +398,7 @@ class LeaderLocks:
         if early is None or (granted := early.granted.get(key)) is None:
             return False
         group_id, granted_mode = early.asked[key]
-        if granted_mode < mode:
+        if granted_mode < mode or self._is_unclaimed(group_id, granted[0]):
             return False
         self._hold(group_id, key, vshard, mode, *granted)
         return True
@@ -460,9 +467,16 @@ class LeaderLocks:
         assert version is not None
         if participants.lock_leases.setdefault(group_id, granted.lock_lease) != granted.lock_lease:
             raise LeaderChanged
+        if participants.claimed is not None and self._is_unclaimed(group_id, granted):
+            raise LeaderChanged
         if granted.known_since > participants.left_since:  # noqa: PLR1730  no call for each row
             participants.left_since = granted.known_since
         self._record(group_id, key, vshard, mode, version)
+
+    def _is_unclaimed(self, group_id: int, granted: Granted) -> bool:
+        """Tell whether a failed leader has granted locks too late for its successor to know."""
+        claimed = self._participants.claimed
+        return claimed is not None and granted.term <= claimed.get(group_id, -1)
 
     def _record(self, group_id: int, key: bytes, vshard: int, mode: int, version: Version) -> None:
         """Record a lock that was granted under a known lock lease."""
@@ -505,6 +519,8 @@ class LeaderLocks:
         for group_id, some, answer in granted:
             if leases.setdefault(group_id, answer.lock_lease) != answer.lock_lease:
                 raise LeaderChanged
+            if self._is_unclaimed(group_id, answer):
+                raise LeaderChanged
             vshards = set(map(places.__getitem__, some)) if transaction.is_snapshot else ()
             if any(group_at(vshard, participants.snapshot) != group_id for vshard in vshards):
                 return False
@@ -540,7 +556,7 @@ class LeaderLocks:
         if coordinator.now() > self._unserved_until or coordinator.is_silent(group_id):
             reason = "its leader does not answer" if answer is None else answer.detail
             raise unreachable(group_id, reason or "it has no leader")
-        self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX) or PAUSE_SECONDS_MIN
+        self._pause = next_pause(self._pause)
         await interruptible(coordinator.pause(self._pause), self._transaction.interrupts)
         if self._transaction.participants is not self._participants:
             raise LeaderChanged

@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from functools import partial
 from hashlib import blake2b
+from itertools import compress
 from operator import itemgetter
 from typing import TYPE_CHECKING, Final
 
@@ -106,6 +107,13 @@ async def lock_at_leaders(
     """Like ``lock_here``, in a cluster. All free rows take one request for each group."""
     codec, mode = store.codec_of(table), STRENGTHS[strength]
     places = locker.routed.row_places(codec, rows)
+    if wait == "skip" and (inherited := locker.participants.inherited) is not None:
+        # The lost run has skipped the rows that it does not hold, though they may be free by now.
+        are_held = [key in inherited or key in locker.buffer.writes for key, _ in places]
+        if not all(are_held):
+            held = list(compress(rows, are_held))
+            found = iter(await lock_at_leaders(store, locker, table, held, strength, wait, purpose))
+            return [next(found) if each else LockedRow(None, changed=True) for each in are_held]
     if len(rows) > 1 or wait != "wait":
         left = await locker.lock_keys(places, mode, wait)
         if len(rows) >= BATCH_ROWS_MIN and not left and _are_as_read(locker, places):

@@ -1,0 +1,105 @@
+"""The upstream's notes for its gateway's journal (``nodedb.pgwire.forwarding.journal``)."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+from nodedb.session.peers.message import BlockNote
+from nodedb.txn.participants import StrongerLock
+from sql.errors import SqlError
+from sql.functions.draws import DrawTape
+
+if TYPE_CHECKING:
+    from nodedb.session.context.block import SavepointMark
+    from nodedb.session.context.context import SessionContext
+    from nodedb.txn.transaction import Transaction
+
+_PASSING_ERRORS: Final = ("57014", "55P03", "40", "53")
+"""Cancels and timeouts, locks that were not free, conflicts, and lack of resources."""
+
+
+class BlockNotes:
+    """Describes each batch of one forwarded session's blocks, by what is new since the last."""
+
+    __slots__ = (
+        "_give_back_count", "_held_count", "_is_error_passing", "_savepoint", "_session",
+        "_snapshot", "_transaction_id", "_write_count", "tape",
+    )  # fmt: skip
+
+    def __init__(self, session: SessionContext) -> None:
+        self._session = session
+        self.tape = session.draws = DrawTape()
+        self._transaction_id = self._held_count = self._give_back_count = 0
+        self._snapshot = self._write_count = 0
+        self._savepoint: SavepointMark | None = None
+        self._is_error_passing = False
+
+    def start(self, transaction: Transaction) -> None:
+        """Begin with a transaction of which the gateway knows all that it has done so far."""
+        self._transaction_id = transaction.id
+        self._held_count = self._give_back_count = self._snapshot = self._write_count = 0
+        self._savepoint, self._is_error_passing = self._session.block.innermost_savepoint, False
+
+    def note_error(self, error: Exception) -> None:
+        """Note why the batch fails."""
+        is_sql = isinstance(error, SqlError)
+        self._is_error_passing = is_sql and error.sqlstate.startswith(_PASSING_ERRORS)
+
+    def describe(self, transaction: Transaction, shown: int) -> BlockNote | None:
+        """Describe the batch that is ending; None if the block cannot run again.
+
+        ``shown`` is at or above every commit that the batch has seen.
+        """
+        held, block, participants = transaction.held, self._session.block, transaction.participants
+        if transaction.id != self._transaction_id or not transaction.is_active:
+            return None
+        if type(held) is not list:
+            return None  # Its locks have spilled.
+        rows, relations, holder, has_all_rows, snapshot = [], [], None, False, shown
+        if participants is not None and participants.give_back_count != self._give_back_count:
+            self._give_back_count, self._held_count = participants.give_back_count, 0
+            has_all_rows = True
+        for each in held[self._held_count :]:
+            key = each.key if type(each) is StrongerLock else each
+            if type(key) is int:
+                relations.append(key)
+            elif type(key) is bytes and participants is not None and key in participants.modes:
+                rows.append((key, participants.places[key], participants.modes[key]))
+        self._held_count, write_count = len(held), len(transaction.buffer.undo)
+        if participants is not None:
+            if leases := participants.lock_leases:
+                holder = participants.id, transaction.epoch, participants.began, leases
+                participants.is_journaled = not transaction.is_snapshot
+            if transaction.is_snapshot:
+                snapshot = transaction.snapshot
+            elif participants.replayed_at:
+                snapshot = participants.replayed_at
+            elif not rows and write_count == self._write_count:
+                # Its answer is all that it leaves. Any other batch may have read later still.
+                is_new = participants.snapshot != self._snapshot
+                snapshot = participants.snapshot if is_new else shown
+            self._snapshot = participants.snapshot
+        savepoint, is_void = block.innermost_savepoint, False
+        if self._is_error_passing:
+            self._is_error_passing, is_void = False, savepoint is self._savepoint
+        self._savepoint, self._write_count = savepoint, write_count
+        client = self._session.node.transactions.table_locks.global_client
+        advisory, has_other_locks = None, client is None or block.overlay is not None
+        if client is not None and (granted := client.granted.get(transaction)):
+            locks = [(each, mode) for each, mode in granted if type(each) is tuple]
+            advisory = (transaction.epoch, locks) if locks else None
+            has_other_locks |= len(locks) < len(granted)
+        return BlockNote(
+            block.started_at,
+            snapshot,
+            holder,
+            rows,
+            relations,
+            has_all_rows,
+            self.tape.drawn,
+            transaction.is_snapshot,
+            savepoint is not None,
+            has_other_locks,
+            advisory,
+            is_void,
+        )
