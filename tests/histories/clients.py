@@ -93,6 +93,14 @@ def state_of(error: BaseException) -> str:
     return LOST
 
 
+def words_of(error: BaseException) -> str:
+    """Return an error's message and its DETAIL in one line."""
+    if isinstance(error, asyncpg.ConnectionDoesNotExistError) and error.__cause__ is not None:
+        return words_of(error.__cause__)
+    message, detail = str(error).partition("\n")[0], getattr(error, "detail", None)
+    return f"{message} DETAIL: {' '.join(detail.split())}" if detail else message
+
+
 async def ping_sometimes(connection: asyncpg.Connection, chance: random.Random) -> None:
     """Send a query without tables, as pools do. It may take its block's one snapshot."""
     if chance.random() < 0.25:
@@ -108,6 +116,8 @@ class Attempt(Generic[_Answer]):
     began: float
     ended: float
     answer: _Answer | None
+    detail: str = ""
+    """The message and the DETAIL of the error that has ended a block."""
 
 
 class Client:
@@ -125,6 +135,8 @@ class Client:
         self.number = number
         self.schema = schema
         self.database = "nodedb"
+        self.settings: dict[str, str] = {}
+        """Further variables of its next connections."""
         self.level = level
         self.record = record
         self.chance = random.Random(f"{seed} client {number}")
@@ -173,6 +185,7 @@ class Client:
                 server_settings={
                     "default_transaction_isolation": self.level,
                     "search_path": self.schema,
+                    **self.settings,
                 },
             )
             # As applications do. It needs no rows, so it is answered by the node itself, which
@@ -218,7 +231,7 @@ class Client:
         connection = await self.connection()
         began = time.perf_counter()
         outcome: Outcome = "aborted"
-        state = ""
+        state = detail = ""
         answer = None
         try:
             async with asyncio.timeout(ANSWER_SECONDS_MAX):
@@ -232,14 +245,14 @@ class Client:
                 self.record.surprises.append(f"COMMIT was answered with {tag}")
         except FAILURES as error:
             doing = "COMMIT" if outcome == "unknown" else getattr(body, "__name__", "a block")
-            state = self.fail(error, doing)
+            state, detail = self.fail(error, doing), words_of(error)
             if outcome == "unknown" and state not in MAY_BE_COMMITTED:
                 outcome = "aborted"
         ended = time.perf_counter()
         self.record.note(outcome, writes=writes)
         if state:
             await self.clean_up()
-        return Attempt(outcome, state, began, ended, answer)
+        return Attempt(outcome, state, began, ended, answer, detail)
 
     async def alone(
         self, statement: str, *arguments: object, writes: bool = True

@@ -8,6 +8,7 @@ from random import Random
 
 from tests.simulation.whole import readers
 from tests.simulation.whole.faults import FAULTS
+from tests.simulation.whole.leader_faults import LEADER_FAULTS
 from tests.simulation.whole.miniatures import MINIATURES
 from tests.simulation.whole.operations import MIXED_OPERATIONS
 from tests.simulation.whole.origins import DRAWN, ORIGINS
@@ -15,9 +16,12 @@ from tests.simulation.whole.workloads.registry import MIXED_WORKLOADS
 
 SIZES = (1, 2, 3, 3, 3, 3, 3, 3, 4, 5)
 SECONDS, LONG_SECONDS, LONG_EVERY = 10.0, 120.0, 100
-THEMES = ("mixed", "planned", "handovers", "readers", "tenants", "stale-reads", "fresh-reads")
+THEMES = (
+    *("mixed", "planned", "handovers", "readers"),
+    *("tenants", "stale-reads", "fresh-reads", "failover"),
+)
 """Anything; planned events, which must fail nobody; failures amid hand-overs; nodes without a
-replica read in the others' files; one workload each."""
+replica read in the others' files; one workload each; leaders fail under clients that never retry."""
 READS = ("leader", "replica")
 THEME_SECONDS = 20.0
 BESIDE_WORKERS = ("bank", "list-append", "unique-race", "foreign-key-race")
@@ -41,6 +45,10 @@ class Plan:
     """With ``leader``, all sessions have ``nodedb.replica_reads`` off."""
     schedule: int = 0
     """Another number gives the same plan other delays, as a change of the code does."""
+    double: float = 0.0
+    """In the theme ``failover``, the share of the faults whose recovery meets a second one."""
+    strict: bool = False
+    """Patient clients of the nodes that live must get no error."""
 
     @property
     def world_seed(self) -> int:
@@ -56,7 +64,9 @@ class Plan:
             words.append(f"--theme={self.theme}")
         for name in (each.name for each in fields(self)):
             value = getattr(self, name)
-            if value != getattr(drawn, name):
+            if value is True:
+                words.append(f"--{name}")
+            elif value != getattr(drawn, name):
                 words.append(f"--{name}={','.join(value) if isinstance(value, tuple) else value}")
         return words
 
@@ -93,6 +103,19 @@ def draw_plan(seed: int, theme: str = "mixed") -> Plan:
             operations=tuple(dict.fromkeys(("move_tenant", "transfer", *plan.operations))),
             miniatures=tuple(dict.fromkeys(("changes", *plan.miniatures))),
             origin="default",
+        )
+    if theme == "failover":
+        return replace(
+            plan,
+            theme=theme,
+            nodes=chance.choice((3, 3, 3, 4)),
+            seconds=THEME_SECONDS,
+            workloads=("patient",),
+            faults=("kill", *chance.sample(list(LEADER_FAULTS), 2)),
+            operations=chance.choice(((), plan.operations)),
+            origin="default",
+            calm=4.0,
+            double=chance.choice((0.0, 0.0, 0.5)),
         )
     if theme in ("stale-reads", "fresh-reads"):
         return replace(

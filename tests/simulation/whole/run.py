@@ -8,10 +8,12 @@ from concurrent.futures import ProcessPoolExecutor
 from functools import partial
 from pathlib import Path
 
+from tests.histories.patient import summary
 from tests.simulation.whole import entered
 from tests.simulation.whole.canaries import CANARIES
 from tests.simulation.whole.faults import FAULTS
 from tests.simulation.whole.launcher import Launcher, SimulationFailed, simulate
+from tests.simulation.whole.leader_faults import LEADER_FAULTS
 from tests.simulation.whole.miniatures import MINIATURES
 from tests.simulation.whole.operations import OPERATIONS
 from tests.simulation.whole.origins import ORIGINS
@@ -19,6 +21,16 @@ from tests.simulation.whole.plan import READS, THEMES, Plan, draw_plan
 from tests.simulation.whole.trial import Report, run_trial
 from tests.simulation.whole.workloads.registry import WORKLOADS
 
+_VALUES = (
+    "--nodes",
+    "--seconds",
+    "--calm",
+    "--origin",
+    "--reads",
+    "--schedule",
+    "--double",
+    "--strict",
+)
 _LISTS = {
     "--workloads": WORKLOADS,
     "--faults": FAULTS,
@@ -45,10 +57,7 @@ def run_plan(
 
 
 def _outcome(options: argparse.Namespace, seed: int) -> Report | SimulationFailed:
-    given = {
-        flag[2:]: getattr(options, flag[2:])
-        for flag in ("--nodes", "--seconds", "--calm", "--origin", "--reads", "--schedule", *_LISTS)
-    }
+    given = {flag[2:]: getattr(options, flag[2:]) for flag in (*_VALUES, *_LISTS)}
     drawn = draw_plan(seed, options.theme)
     plan = dataclasses.replace(drawn, **{k: v for k, v in given.items() if v is not None})
     try:
@@ -76,13 +85,20 @@ def _options() -> argparse.Namespace:
     parser.add_argument("--origin", choices=ORIGINS, help="how the cluster is founded")
     parser.add_argument("--reads", choices=READS, help="where strong reads are answered")
     parser.add_argument("--schedule", type=int, help="1, 2, ...: the same plan with other delays")
+    parser.add_argument("--double", type=float, help="the share of failovers with a second fault")
+    parser.add_argument(
+        "--strict", action="store_true", help="no error for patient clients of living nodes"
+    )
     for flag, known in _LISTS.items():
         parser.add_argument(flag, type=partial(_names, known), help=",".join(known))
     parser.add_argument("--twice", action="store_true", help="run each again, and compare traces")
     parser.add_argument("--functions", action="store_true", help="count the functions entered")
     parser.add_argument("--fail-fast", action="store_true", help="stop at the first failure")
     parser.add_argument("--keep", type=Path, help="a new folder for one run's logs and packets")
-    return parser.parse_args()
+    options = parser.parse_args()
+    if options.theme == "failover" and set(options.faults or ()) - set(LEADER_FAULTS):
+        parser.error(f"the faults of this theme are {', '.join(LEADER_FAULTS)}")
+    return options
 
 
 def main() -> int:
@@ -102,6 +118,8 @@ def main() -> int:
                 break
     counts = sum((report.counts for report in passed), Counter())
     print(", ".join(f"{count} {name}" for name, count in sorted(counts.items())))
+    if blocks := sum((report.blocks for report in passed), Counter()):
+        print(summary.describe(blocks))
     if options.functions:
         print(*entered.describe(set().union(*(each.functions for each in passed))), sep="\n")
     seconds = sum(report.loaded_seconds for report in passed)

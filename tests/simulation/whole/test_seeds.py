@@ -40,6 +40,13 @@ def test_seed_with_partitioned_rewrites(seed) -> None:
     assert run_plan(plan).counts["ok"] > 0
 
 
+@pytest.mark.sample(1)
+@pytest.mark.parametrize("seed", range(1, 9))
+def test_seed_with_failing_leaders(seed) -> None:
+    report = run_plan(replace(draw_plan(seed, "failover"), seconds=6.0))
+    assert report.blocks["all", "all", "interrupted"] > 0
+
+
 def test_a_seed_gives_the_same_trace_twice() -> None:
     plan = replace(
         draw_plan(33), nodes=3, seconds=3, workloads=("tickets",), faults=("power_loss",)

@@ -7,11 +7,14 @@ from functools import partial
 
 from cluster.transport.config import WIRE_VERSION
 from tests.histories.clients import Client
+from tests.histories.patient import summary
+from tests.histories.patient.workload import Patient
 from tests.simulation.whole import checks, entered, readers, rotting
 from tests.simulation.whole.canaries import CANARIES
 from tests.simulation.whole.clearing import interrupt_clearing
 from tests.simulation.whole.cluster import AT_LEADERS, Cluster
 from tests.simulation.whole.faults import FAULTS
+from tests.simulation.whole.leader_faults import strike_leader
 from tests.simulation.whole.miniatures import shrink
 from tests.simulation.whole.operations import REFUSALS, Operator
 from tests.simulation.whole.origins import ORIGINS, found_at_previous_version
@@ -38,6 +41,8 @@ class Report:
     loaded_seconds: float
     counts: Counter[str]
     functions: set[tuple[str, str]]
+    blocks: Counter[tuple[str, ...]]
+    """The tally of the workload ``patient``."""
 
 
 class Application:
@@ -108,6 +113,11 @@ class Trial:
         reads = AT_LEADERS if plan.reads == "leader" else ()
         self.cluster = Cluster(world, plan.nodes, *FLAGS, *self._origin.flags, *reads)
         self.applications = [Application(self.cluster, plan, name) for name in plan.workloads]
+        self.patients = [
+            each.workload for each in self.applications if isinstance(each.workload, Patient)
+        ]
+        for patient in self.patients:
+            patient.is_strict = plan.strict
         self.counts = Counter()
         self.loaded_seconds = 0.0
         record = ClusterRecord(self.cluster, REFUSALS)
@@ -199,12 +209,22 @@ class Trial:
     async def _strike(self) -> None:
         chance = self.plan.chance("faults")
         while self.plan.faults and await self._amid_burst(chance, self.plan.calm):
+            if self.plan.theme == "failover":
+                await self._strike_leader(chance)
+                continue
             name, victim = chance.choice(self.plan.faults), chance.choice(self.cluster.nodes)
             self.world.note(f"{name}: {victim.name}")
             await FAULTS[name](self.cluster, victim, chance)
             await self.cluster.ready()
             self.world.note("all are ready")
             self.counts[name] += 1
+
+    async def _strike_leader(self, chance) -> None:
+        outage = await strike_leader(self.cluster, self.plan.faults, chance, self.plan.double)
+        self.counts[outage.kind] += 1
+        self.counts["second faults"] += len(outage.nodes) - 1
+        for patient in self.patients:
+            patient.told.outages.append(outage)
 
     async def _upgrade(self) -> None:
         if self._origin.is_raised:
@@ -248,4 +268,7 @@ async def run_trial(
     async with asyncio.timeout(plan.seconds + OVERTIME_SECONDS_MAX):
         await trial.run()
     world.note("passed")
-    return Report(world.network.trace, trial.loaded_seconds, trial.counts, entered.recorded())
+    blocks = sum((summary.tally(each.told) for each in trial.patients), Counter())
+    return Report(
+        world.network.trace, trial.loaded_seconds, trial.counts, entered.recorded(), blocks
+    )

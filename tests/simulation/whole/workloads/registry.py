@@ -1,6 +1,7 @@
 """The workloads that seeds choose from."""
 
 from tests.histories import run as histories
+from tests.histories.patient.workload import Patient
 from tests.simulation.whole.workloads.backups import Backups
 from tests.simulation.whole.workloads.fresh_reads import FreshReads
 from tests.simulation.whole.workloads.large_commits import LargeCommits
@@ -34,4 +35,4 @@ WORKLOADS |= {
     )
 }
 MIXED_WORKLOADS = tuple(WORKLOADS)
-WORKLOADS |= {each.name: each for each in (FreshReads, Tenants)}
+WORKLOADS |= {each.name: each for each in (FreshReads, Patient, Tenants)}
