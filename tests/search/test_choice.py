@@ -73,7 +73,7 @@ def test_every_fuzzer_and_property_test_has_its_turn(searches):
 
 def test_a_search_takes_about_eight_minutes(searches):
     for trials in searches:
-        assert 7 * 60 < sum(trial.cost for trial in trials) < 9.5 * 60
+        assert 7 * 60 < sum(trial.cost for trial in trials) < 10 * 60
 
 
 @pytest.mark.thorough

@@ -17,11 +17,11 @@ from tests.simulation.whole.workloads.registry import MIXED_WORKLOADS
 SIZES = (1, 2, 3, 3, 3, 3, 3, 3, 4, 5)
 SECONDS, LONG_SECONDS, LONG_EVERY = 10.0, 120.0, 100
 THEMES = (
-    *("mixed", "planned", "handovers", "readers"),
-    *("tenants", "stale-reads", "fresh-reads", "failover"),
+    *("mixed", "planned", "handovers", "failover"),
+    *("readers", "tenants", "stale-reads", "fresh-reads"),
 )
-"""Anything; planned events, which must fail nobody; failures amid hand-overs; nodes without a
-replica read in the others' files; one workload each; leaders fail under clients that never retry."""
+"""Anything; planned events, which must fail nobody; failures amid hand-overs; leaders fail under
+clients that never retry; nodes without a replica read in the others' files; one workload each."""
 READS = ("leader", "replica")
 THEME_SECONDS = 20.0
 BESIDE_WORKERS = ("bank", "list-append", "unique-race", "foreign-key-race")
@@ -109,12 +109,12 @@ def draw_plan(seed: int, theme: str = "mixed") -> Plan:
             plan,
             theme=theme,
             nodes=chance.choice((3, 3, 3, 4)),
-            seconds=THEME_SECONDS,
+            seconds=SECONDS,
             workloads=("patient",),
             faults=("kill", *chance.sample(list(LEADER_FAULTS), 2)),
             operations=chance.choice(((), plan.operations)),
-            origin="default",
-            calm=4.0,
+            origin=chance.choice(("default", "default", "one-group")),
+            calm=3.0,
             double=chance.choice((0.0, 0.0, 0.5)),
         )
     if theme in ("stale-reads", "fresh-reads"):

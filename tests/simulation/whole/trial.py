@@ -1,6 +1,8 @@
 """One seed's run: clients, an operator and faults side by side, and then the checks."""
 
 import asyncio
+import contextlib
+import time
 from collections import Counter
 from dataclasses import dataclass
 from functools import partial
@@ -8,6 +10,7 @@ from functools import partial
 from cluster.transport.config import WIRE_VERSION
 from tests.histories.clients import Client
 from tests.histories.patient import summary
+from tests.histories.patient.history import Outage
 from tests.histories.patient.workload import Patient
 from tests.simulation.whole import checks, entered, readers, rotting
 from tests.simulation.whole.canaries import CANARIES
@@ -214,10 +217,20 @@ class Trial:
                 continue
             name, victim = chance.choice(self.plan.faults), chance.choice(self.cluster.nodes)
             self.world.note(f"{name}: {victim.name}")
-            await FAULTS[name](self.cluster, victim, chance)
-            await self.cluster.ready()
+            with self._as_outage_of_all(name):
+                await FAULTS[name](self.cluster, victim, chance)
+                await self.cluster.ready()
             self.world.note("all are ready")
             self.counts[name] += 1
+
+    @contextlib.contextmanager
+    def _as_outage_of_all(self, name: str):
+        """The usual faults do not say which nodes they have spared."""
+        began = time.perf_counter() if self.patients else 0.0
+        yield
+        for patient in self.patients:
+            names = [machine.name for machine in self.world.machines]
+            patient.told.outages.append(Outage(name, names, began, time.perf_counter()))
 
     async def _strike_leader(self, chance) -> None:
         outage = await strike_leader(self.cluster, self.plan.faults, chance, self.plan.double)
