@@ -195,7 +195,10 @@ def main() -> int:
         parser.error(f"--clients must be from 1 to {CLIENTS_MAX}")
     workload, findings = run_ordeal(ordeal)
     print(summary.describe(summary.tally(workload.told)))
-    print(summary.describe_pauses(workload.told), *findings[:FINDINGS_SHOWN], sep="\n")
+    if workload.told.outages:
+        print(summary.describe_pauses(workload.told))
+    for finding in findings[:FINDINGS_SHOWN]:
+        print(finding)
     print(f"verdict: {len(findings)} findings" if findings else "verdict: passed")
     return int(bool(findings))
 
