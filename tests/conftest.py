@@ -63,6 +63,11 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="with --cluster: only one node has each group, and the others read in its data file",
     )
     group.addoption(
+        "--losing-upstreams",
+        action="store_true",
+        help="with --cluster: forwarded blocks lose their upstream between any two batches",
+    )
+    group.addoption(
         "--distribution",
         choices=distributions.NAMES,
         help="the distribution of new tables, except in tests that choose one",
@@ -165,6 +170,8 @@ def serve(pytestconfig: pytest.Config) -> servers.Serve:
         kind = (
             servers.cluster_of_readers if pytestconfig.option.readers else servers.default_cluster
         )
+        if pytestconfig.option.losing_upstreams:
+            kind = servers.cluster_losing_upstreams
         start = functools.partial(servers.clustered, _ROTATION, start=kind)
     if not (mode := pytestconfig.option.compiled_plans):
         return start

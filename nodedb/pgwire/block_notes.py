@@ -101,5 +101,6 @@ class BlockNotes:
             savepoint is not None,
             has_other_locks,
             advisory,
+            transaction.number,
             is_void,
         )

@@ -205,7 +205,9 @@ class ForwardedSession:
 
     def on_broken(self, reason: str) -> None:
         """Take the loss of the gateway, or of the client."""
-        del reason
+        participants = self.context.block.participants
+        if participants is not None and self._notes.tape.is_on and f.GIVEN_UP not in reason:
+            participants.awaits_heir = True
         self._log_here()
         self.connection.lost()
 

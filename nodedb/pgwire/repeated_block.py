@@ -3,7 +3,7 @@
 The batches run as any others do, with four differences (PROTOCOL rule 205):
 
 * The transaction first inherits the lost run's row locks, and gives none of them up before the end.
-* Clocks, sequences and chance give the values of the lost run.
+* Clocks, sequences and chance give the values of the lost run, and the transaction has its id.
 * SKIP LOCKED skips the rows that the lost run does not hold.
 * If the gateway allows it and the locks have had no gap, each batch reads at its old snapshot.
 """
@@ -93,8 +93,13 @@ class RepeatedBlock:
         """Prepare for the journal's next batch."""
         self._step = step
         self._tape.repeat(step.drawn)
-        if self._participants is not None and self._reads_past:
+        transaction = self._session.block.transaction
+        if self._participants is None or transaction is None:
+            return
+        if self._reads_past:
             self._participants.replayed_at = step.snapshot
+        if step.number and not transaction.number:
+            self._session.node.transactions.ids.inherit(transaction, step.number)
 
     def end_batch(self, note: BlockNote | None) -> BlockNote | None:
         """Complete a batch's note; None if this run must not go on."""

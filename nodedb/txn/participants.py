@@ -160,6 +160,7 @@ class Participants:
     was_claimed = False
     is_journaled = False
     """A gateway knows its locks, and may claim them unless their end is in the log (rule 198)."""
+    awaits_heir = False
     inherited: dict[bytes, tuple[int, int]] | None = None
     """While it repeats a lost run: the group and the mode of each lock that that run had."""
     give_back_count = 0
@@ -685,7 +686,7 @@ class Participants:
 
     async def rollback(self) -> None:
         """Forget everything, and free the locks."""
-        request = r.Release(self.id, 0, self.is_journaled)
+        request = r.Release(self.id, 0, self.is_journaled, self.awaits_heir)
         for group_id in sorted(self.asked | self.lock_leases.keys()):
             self.coordinator.later(self._unlock(group_id, request))
         self._free_spilled()

@@ -14,6 +14,8 @@ BRAKE_SECONDS = 0.1
 LONG_KEYS = 1000
 """With the brake, a commit of more keys is a long one, and takes a step for each ten of them."""
 _STEP_KEYS = 10
+LOST_BATCHES = 12
+"""Each loss repeats all batches before it, so a long block would take quadratic time."""
 
 
 def plant(monkeypatch, *changes) -> None:
@@ -192,6 +194,22 @@ def clears_only_a_beginning():
 def keeps_a_short_log():
     """A replica that has missed a few hundred entries needs a snapshot."""
     _replace("kv.replication.log_retention", "KEPT_ENTRIES", lambda _: 20)
+
+
+def loses_upstreams():
+    """A gateway loses its upstream after each of the first batches of a block that has a journal."""
+
+    def make(take):
+        def and_lose(recovery, link, *more):
+            take(recovery, link, *more)
+            if recovery.has_batches and len(recovery.journal.entries) <= LOST_BATCHES:
+                recovery._session.node.timers.soon(lambda: link.on_broken("planted"))
+
+        return and_lose
+
+    # Later blocks are forwarded too.
+    _replace("session.context.home_leaders", "AVOIDED_SECONDS", lambda _: 0.02)
+    _replace("pgwire.forwarding.block_recovery", "BlockRecovery.take", make)
 
 
 def has_sixteen_homes():

@@ -10,6 +10,9 @@ import contextlib
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
+import pytest
+
+from tests.lib import planted_node
 from tests.lib.cluster_process import (
     READY_SECONDS,
     ClusterProcess,
@@ -92,6 +95,15 @@ def default_cluster(directory: Path, *flags: str) -> Iterator[ClusterProcess]:
     with running_cluster(directory, 3, *flags) as cluster:
         wait_for(lambda: has_spread(cluster), READY_SECONDS, "rows led by every node")
         yield cluster
+
+
+@contextlib.contextmanager
+def cluster_losing_upstreams(directory: Path, *flags: str) -> Iterator[ClusterProcess]:
+    """Run a default cluster whose gateways run their blocks again after each batch."""
+    with pytest.MonkeyPatch.context() as monkeypatch:
+        planted_node.plant(monkeypatch, planted_node.loses_upstreams)
+        with default_cluster(directory, *flags) as cluster:
+            yield cluster
 
 
 def has_spread(cluster: ClusterProcess) -> bool:

@@ -35,6 +35,7 @@ SILENCE_SECONDS: Final = 5.0
 WANTED_SILENCE_SECONDS: Final = 3.5
 UNWANTED_SILENCE_SECONDS: Final = 20.0
 """The same limits for a transaction with an epoch, by whether it has blocked another one."""
+HEIR_SECONDS: Final = 0.5
 STALL_SECONDS: Final = 1.5
 """A leader that has not ticked for this long may also have missed heartbeats."""
 _COUNT_BITS: Final = 32
@@ -125,6 +126,14 @@ class Holders:
         holder.lock_lease, holder.former_lease = self._next_lock_lease, 0
         self._next_lock_lease += 1
         self.leave_line(holder)
+
+    def keep_for_heir(self, holder: Holder) -> None:
+        """End a lock lease, but keep its locks until ``HEIR_SECONDS`` have passed in silence."""
+        if not holder.former_lease:
+            lock_lease = holder.lock_lease
+            self.revoke(holder)
+            holder.former_lease, holder.is_wanted = lock_lease, True
+            holder.seen_at = self._now() - WANTED_SILENCE_SECONDS + HEIR_SECONDS
 
     def bequeath(self, holder: Holder, heir_id: int, epoch: int) -> None:
         """Give all locks of a holder to another transaction, under a new lock lease."""

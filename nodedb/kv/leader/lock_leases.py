@@ -45,7 +45,10 @@ class LockLeases:
         transaction_id, lock_lease = request.transaction_id, request.lock_lease
         is_lost = not self._state.holders.has_lock_lease(transaction_id, lock_lease)
         is_open = self._pending.get(transaction_id) is None
-        if is_open and request.is_logged and self._state.holders.get(transaction_id):
+        holder = self._state.holders.get(transaction_id) if is_open else None
+        if holder is not None and request.awaits_heir:
+            self._state.holders.keep_for_heir(holder)
+        elif holder is not None and request.is_logged:
             await self._state.take_away(transaction_id)
         elif is_open:
             self._records.note_refused(transaction_id)

@@ -21,6 +21,8 @@ class Release(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=4):
     lock_lease: int = 0
     is_logged: bool = False
     """A gateway may still claim the locks, so the log has to say that they have ended."""
+    awaits_heir: bool = False
+    """Its gateway may be about to run it again, so the locks stay for a moment."""
 
 
 class Unlock(msgspec.Struct, frozen=True, gc=False, array_like=True, tag=14):

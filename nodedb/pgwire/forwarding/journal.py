@@ -48,6 +48,9 @@ class BlockJournal:
         "_earlier_statements",
         "_global_locks",
         "_homes",
+        "_ids",
+        "_listed_count",
+        "_number",
         "_on_doubt",
         "_placed_count",
         "_session",
@@ -69,14 +72,24 @@ class BlockJournal:
         self.reads: list[tuple[int, list[bytes], list[tuple[bytes, bytes]]]] = []
         self.catalog: CatalogSnapshot = session.node.metadata.catalog
         """One from before the block took any lock or snapshot that the journal knows of."""
-        self.note_cluster()
+        self._note_cluster()
         self.holder: tuple[int, int, int, dict[int, int]] | None = None
         """As in ``BlockNote``: who has the block's row locks."""
+        self._ids = session.node.transactions.ids
+        self._listed_count, self._number = self._ids.listed_count, 0
         self._byte_count = 0
         self._earlier_statements: dict[str, PreparedStatement | None] = {}
         self._earlier_copies: dict[str, Any] = {}
 
-    def note_cluster(self) -> None:
+    def take_run(self, entries: list[JournalEntry]) -> None:
+        """Go on with the notes of a new run."""
+        if not self.may_inherit(self._number):
+            self._ids.journaled.discard(self._number)
+            self._number = -1 if self._number else 0
+        self.entries, self.holder = entries, entries[-1].note.holder
+        self._note_cluster()
+
+    def _note_cluster(self) -> None:
         """Have ``may_have_gap`` count from now."""
         self._cutover = self._homes.routing.last_cutover
         client = self._global_locks = self._session.node.transactions.table_locks.global_client
@@ -113,6 +126,12 @@ class BlockJournal:
         self.holder = note.holder
         self._byte_count += size
         homes.journal_bytes += size
+        if note.number and not self._number:
+            # Who has asked before this batch's end may have missed the id in both processes.
+            self._number = note.number if self._ids.listed_count == self._listed_count else -1
+            if self._number > 0:
+                self._ids.journaled.add(note.number)
+        self._listed_count = self._ids.listed_count
         if changes is not None:
             self._keep_earlier(changes)
         return self._byte_count <= BLOCK_BYTES_MAX and homes.journal_bytes <= PROCESS_BYTES_MAX
@@ -129,7 +148,8 @@ class BlockJournal:
         """Forget the batches."""
         self._homes.journal_bytes -= self._byte_count
         self._homes.claims.journaled.pop(self, None)
-        self.entries, self._byte_count, self.holder = [], 0, None
+        self._ids.journaled.discard(self._number)
+        self.entries, self._byte_count, self.holder, self._number = [], 0, None, 0
         self._earlier_statements, self._earlier_copies = {}, {}
 
     # After a loss
@@ -142,6 +162,11 @@ class BlockJournal:
                 rows.clear()
             rows.update((key, (group_id, mode)) for key, group_id, mode in entry.note.rows)
         return rows
+
+    def may_inherit(self, number: int) -> bool:
+        """Tell whether nobody can have taken a transaction id for aborted."""
+        client = self._session.node.transactions.table_locks.global_client
+        return number == self._number and client is not None and client is self._global_locks
 
     def may_have_gap(self, relations: Collection[int]) -> bool:
         """Tell whether others may have got past the block's locks although its rows were kept.

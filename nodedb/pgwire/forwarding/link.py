@@ -189,7 +189,7 @@ class ForwardingLink:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        self._channel.abort("the session goes on elsewhere, or is over")
+        self._channel.abort(self.broken_by or f.GIVEN_UP)
 
     def _look(self) -> None:
         self._timer = None

@@ -127,7 +127,8 @@ class BlockReplay:
         repeated = []
         for entry in entries:
             is_first, note = entry is entries[0], entry.note
-            step = f.ReplayStep(note.snapshot, note.drawn, entry is entries[-1], None)
+            number = note.number if journal.may_inherit(note.number) else 0
+            step = f.ReplayStep(note.snapshot, note.drawn, number, entry is entries[-1], None)
             link.batch_number += 1
             begin = f.BatchBegin(link.batch_number, is_journaled=True, replay=step)
             if is_first:
@@ -143,8 +144,7 @@ class BlockReplay:
         link.end_watch()
         await self._check_meanwhile()
         link.is_repeating = False
-        journal.entries, journal.holder = repeated, repeated[-1].note.holder
-        journal.note_cluster()
+        journal.take_run(repeated)
         where = "the old snapshots" if self._has_read_past else "new snapshots"
         words = "a block has lost its upstream, and has run again at node %d: %d batches, at %s"
         extra = {"session": self._session.process_id}

@@ -95,6 +95,9 @@ EFFECT_FRAME: Final = _prefix.pack(EFFECT, 0)
 DISMISS_FRAME: Final = _prefix.pack(DISMISS, 0)
 GO_FRAME: Final = _prefix.pack(GO, 0)
 
+GIVEN_UP: Final = "the session goes on elsewhere, or is over"
+"""Why a gateway aborts a stream that has not failed."""
+
 
 class BadFrame(Exception):
     """The other side sent what is no frame; the stream is given up."""
@@ -203,6 +206,8 @@ class BlockNote(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """It has strong table locks or DDL, which no later run inherits."""
     advisory: tuple[int, list[tuple[tuple[str | int, ...], int]]] | None
     """The upstream's epoch, and each advisory lock of the transaction with its mode."""
+    number: int
+    """Its id in SQL, or 0."""
     is_void: bool = False
     """It has left nothing but an error that need not come again, such as a timeout."""
     has_read_past: bool = False
@@ -230,6 +235,8 @@ class ReplayStep(msgspec.Struct, frozen=True, gc=False, array_like=True):
 
     snapshot: int
     drawn: list[tuple[str | int, Any]]
+    number: int
+    """The id that the transaction has after this batch; 0: it has none, or needs a new one."""
     is_last: bool
     run: LostRun | None
 

@@ -40,6 +40,9 @@ class TransactionIds:
         self._running: set[int] = set()
         self.doubtful: set[Transaction] = set()
         """The transactions that have ended here, but whose lost commit may still take effect."""
+        self.journaled: set[int] = set()
+        """The ids of blocks that were forwarded from here. They may outlive their upstreams."""
+        self.listed_count = 0
         self._drawing: set[Transaction] = set()
 
     async def _draw(self, interrupts: Interrupts) -> int:
@@ -67,6 +70,11 @@ class TransactionIds:
         transaction.number = number
         self._running.add(number)
         return number
+
+    def inherit(self, transaction: Transaction, number: int) -> None:
+        """Give a transaction the id of the lost run that it repeats."""
+        transaction.number = number
+        self._running.add(number)
 
     def prepare_commit(self, transaction: Transaction) -> None:
         """Add the commit record to a transaction that has an id.
@@ -96,4 +104,5 @@ class TransactionIds:
         drawing = self._drawing.copy()
         while not drawing.isdisjoint(self._drawing):
             await self._manager.pause(_DRAW_POLL_SECONDS)
-        return list(self._running | {each.number for each in self.doubtful})
+        self.listed_count += 1
+        return list(self._running | self.journaled | {each.number for each in self.doubtful})

@@ -36,7 +36,10 @@ JOB = "SELECT id FROM jobs WHERE done_by IS NULL ORDER BY id LIMIT 1 FOR UPDATE 
 async def _generated(client):
     await client.execute("BEGIN")
     row = await client.fetchrow(INSERT, "generated")
+    number = await client.fetchval("SELECT txid_current()")
     yield
+    assert await client.fetchval("SELECT txid_status($1)", number) == "in progress"
+    assert await client.fetchval("SELECT txid_current()") == number
     assert await client.fetchval("SELECT lastval()") == row["id"]
     assert await client.fetchval("SELECT now()") == row["made"]
     yield row
