@@ -31,7 +31,7 @@ from sql.ast.utility import (
 from sql.errors import InvalidSqlStatementName, SqlError, SqlSyntaxError
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
     from hashlib import blake2b
 
     from nodedb.session.prepared_state import ParsedTexts
@@ -407,14 +407,21 @@ def statements_in(session: Session, batch: ClientBatch) -> list[Statement | None
     """Return the statements of a batch that was never analysed, or None if unknown."""
     if not batch.is_kept:
         return None
-    context = session.context
     decoder = FrontendDecoder()
     decoder.feed(b"".join(batch.kept))
+    return statements_among(session, iter(decoder.next_message, None))
+
+
+def statements_among(
+    session: Session, messages: Iterable[m.FrontendMessage]
+) -> list[Statement | None] | None:
+    """Return the statements that a batch's messages execute, or None if unknown."""
+    context = session.context
     texts: dict[str, str] = {}
     portals: dict[str, Statement | None] = {}
     executed: list[Statement | None] = []
     try:
-        while (message := decoder.next_message()) is not None:
+        for message in messages:
             match message:
                 case m.Parse(name, text):
                     texts[name] = text

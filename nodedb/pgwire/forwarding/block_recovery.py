@@ -9,12 +9,13 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from cluster import features
 from nodedb.pgwire.forwarding.advisory_copies import COPIES_MAX, AdvisoryCopies
-from nodedb.pgwire.forwarding.batch import statements_in
-from nodedb.pgwire.forwarding.home_batches import may_unlock_midway
+from nodedb.pgwire.forwarding.batch import ClientBatch, statements_among, statements_in
+from nodedb.pgwire.forwarding.home_batches import is_whole_batch, may_unlock_midway
 from nodedb.pgwire.forwarding.journal import BlockJournal, JournalEntry
 from nodedb.pgwire.forwarding.replay import REASONS, BlockReplay, NotRecovered
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
+from nodedb.session.plans.execution_site import ExecutionSite
 from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
@@ -28,6 +29,12 @@ if TYPE_CHECKING:
 
 _LOGGER: Final = logging.getLogger("nodedb.gateway")
 _NO_ANSWER: Final = blake2b()
+_ROLLBACK_BYTES_MAX: Final = 64 * 1024
+"""More input than this is not searched for a ROLLBACK."""
+
+
+class BlockUnwanted(Exception):
+    """The client rolls its block back, so there is no need to go on with the recovery."""
 
 
 class UpstreamOwner(Protocol):
@@ -59,6 +66,8 @@ class BlockRecovery:
         self._reason = "unjournaled"
         """Why there is no journal."""
         self._batch: HomeBatch | None = None
+        self._is_batch_unread = False
+        """That batch stands for one of which the input has had no more than a part."""
         self._link: ForwardingLink | None = None
         self._event: Waiter[None] | None = None
 
@@ -133,9 +142,11 @@ class BlockRecovery:
         """Have the block open at a new upstream, and tell whether it is.
 
         The client waits for ``batch``, or will if that has no start yet. A cancel is noted there.
+        In the latter case, raises BlockUnwanted if the client's next batch only rolls back.
         """
         assert self.journal is not None
         self._batch, reason = batch, ""
+        self._is_batch_unread = batch.started_at == math.inf
         replay = BlockReplay(self, self._session, self._homes, self.journal)
         try:
             if not self.copies.are_unbroken:
@@ -186,6 +197,8 @@ class BlockRecovery:
         if batch.started_at == math.inf and not self._wire.decoder.is_empty():
             batch.started_at = now
             self._front.request.begin_elsewhere(session.query_text)  # It can be cancelled now.
+        if self._is_batch_unread and self._rolls_back_next():
+            raise BlockUnwanted
         if limit_ms := session.settings.statement_timeout_ms:
             seconds = min(seconds, batch.started_at + limit_ms / 1000 - now)
             if seconds <= 0:
@@ -199,3 +212,15 @@ class BlockRecovery:
         finally:
             timer.cancel()
             self._event = None
+
+    def _rolls_back_next(self) -> bool:
+        """Tell whether the input begins with a whole batch that only rolls the block back."""
+        decoder = self._wire.decoder
+        if decoder.buffered_bytes > _ROLLBACK_BYTES_MAX:
+            return False
+        messages = decoder.peek()[0]
+        if not is_whole_batch(messages):
+            return False
+        self._is_batch_unread = False
+        statements = statements_among(self._front, messages)
+        return ClientBatch("", ExecutionSite.EFFECTS, statements).only_rolls_back

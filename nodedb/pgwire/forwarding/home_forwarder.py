@@ -22,7 +22,7 @@ from msgspec.structs import replace
 
 from nodedb.pgwire.forwarding import home_batches, home_losses
 from nodedb.pgwire.forwarding.batch import statements_in
-from nodedb.pgwire.forwarding.block_recovery import BlockRecovery
+from nodedb.pgwire.forwarding.block_recovery import BlockRecovery, BlockUnwanted
 from nodedb.pgwire.forwarding.carried_locks import CarriedLocks, is_needed_by
 from nodedb.pgwire.forwarding.destinations import NO_VSHARD
 from nodedb.pgwire.forwarding.home_batches import BatchSurvey
@@ -339,6 +339,8 @@ class HomeForwarder:
         batch.started_at, holds_locks = math.inf, bool(self._recovery.copies.owners)
         try:
             is_back = await self._recovery.recover(self._choice.vshard, batch, was_sent=False)
+        except BlockUnwanted:
+            return  # Its advisory locks were held until the client gave them up.
         finally:
             if batch.started_at != math.inf:
                 self._early, self._session.is_running = batch, False
