@@ -44,7 +44,7 @@ from nodedb.session.execution.tenants import take_hint
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import PAUSE_SECONDS_MIN
 from nodedb.txn.liveness.calls import started
-from sql.errors import SqlError, StatementCompletionUnknown
+from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -582,7 +582,7 @@ class ForwardedSession:
         try:
             await repeated.start()
         except SqlError as error:
-            self._refuse(error.message)
+            self._refuse(error.message, is_unavailable=isinstance(error, CannotConnectNow))
             raise ConnectionLost("refused") from error
         assert self.context.block.transaction is not None
         self._notes.start(self.context.block.transaction)
