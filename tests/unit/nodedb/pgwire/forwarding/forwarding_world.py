@@ -259,6 +259,11 @@ class Client:
         self.forward("DECLARE pin CURSOR WITH HOLD FOR SELECT 1; COMMIT")
         return self
 
+    def have_effect(self) -> None:
+        """Give its forwarded block an effect outside the transaction, so it cannot run again."""
+        self.world.client(1).run("CREATE SEQUENCE IF NOT EXISTS effect")
+        assert self.forward("SELECT setval('effect', 5)")[-1] == "Z T"
+
     def run(self, text: str) -> list[str]:
         return self.send(query(text))
 

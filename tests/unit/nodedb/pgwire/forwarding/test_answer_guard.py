@@ -104,6 +104,8 @@ def test_a_session_that_may_have_lost_its_locks_is_ended(
     world: World, node: int, text: str, is_idle: bool, lose: Callable[[World, Client], None]
 ) -> None:
     client = holder(world, node, text)
+    if node == 2 and "xact" in text:
+        client.have_effect()  # Or the gateway would hold the lock too.
     set_lease(world, is_valid=False)
     if not is_idle:
         assert client.run("SELECT 1") == []
@@ -117,6 +119,27 @@ def test_a_session_that_may_have_lost_its_locks_is_ended(
     else:
         assert answers in ([OUT_OF_REACH], [LEADER_LOST])
         assert client.is_closed
+
+
+@pytest.mark.parametrize("lose", [end_epoch, wait_in_vain])
+@pytest.mark.parametrize("is_idle", [True, False])
+def test_a_block_whose_gateway_has_held_its_lock_goes_on(
+    world: World, is_idle: bool, lose: Callable[[World, Client], None]
+) -> None:
+    client, rival = holder(world, 2, HOLDINGS[2]), world.client(3)
+    client.forward("INSERT INTO t VALUES (3, 'z')")
+    assert rival.run("SELECT pg_advisory_lock(1)") == []
+    set_lease(world, is_valid=False)
+    if not is_idle:
+        assert client.run("SELECT 1") == []
+    lose(world, client)
+    assert client.take() == ([] if is_idle else ["T", "D 1", "C SELECT 1", "Z T"])
+    set_lease(world, is_valid=True)
+    world.advance(3)
+    assert rival.take() == []
+    assert client.run("COMMIT") == ["C COMMIT", "Z I"]
+    assert rival.answers(1) == ["T", "D ", "C SELECT 1", "Z I"]
+    assert rival.rows("SELECT a FROM t ORDER BY a") == ["1", "2", "3"]
 
 
 @at_both

@@ -97,7 +97,7 @@ def unanswered(world: World, client: Client, fate: str, *messages: bytes) -> Non
 @pytest.mark.parametrize(
     ("interrupt", "fate", "outcome"),
     [
-        (terminate, "voided", ["E ERROR 40001", "E FATAL 57P01"]),
+        (terminate, "voided", ["E FATAL 57P01"]),
         (cancel, "voided", ["E ERROR 57014"]),
         (terminate, "committed", ["C COMMIT", "E FATAL 57P01"]),
         (cancel, "committed", ["C COMMIT"]),
@@ -112,6 +112,46 @@ def test_a_commit_that_waits_for_the_next_leader(
     world.elect(next_leader)
     assert outcome_of(client) == outcome
     assert world.client(3).rows("SELECT a FROM t WHERE a = 3") == ["3"] * (fate == "committed")
+
+
+@pytest.mark.parametrize(
+    ("interrupt", "outcome"),
+    [(terminate, ["E ERROR 40001", "E FATAL 57P01"]), (cancel, ["E ERROR 57014"])],
+)
+def test_a_voided_commit_of_a_block_that_cannot_run_again(world, client, interrupt, outcome):
+    client.forward(f"BEGIN; {WRITE}")
+    client.have_effect()
+    unanswered(world, client, "voided", query("COMMIT"))
+    interrupt(client)
+    world.elect(3)
+    assert outcome_of(client) == outcome
+    assert world.client(3).rows("SELECT a FROM t WHERE a = 3") == []
+
+
+@pytest.mark.parametrize("is_sent_before", [True, False])
+@pytest.mark.parametrize(
+    ("interrupt", "outcome"),
+    [(terminate, "E FATAL 57P01"), (cancel, "E ERROR 57014"), (None, "E ERROR 57014")],
+    ids=["terminate", "cancel", "time limit"],
+)
+def test_a_write_that_waits_for_its_block_to_run_again(
+    world, client, interrupt, outcome, is_sent_before
+) -> None:
+    client.run(f"SET statement_timeout = {0 if interrupt else 1100}")
+    client.forward("BEGIN; DELETE FROM t")
+    if is_sent_before:
+        unanswered(world, client, "voided", query(WRITE))
+    else:
+        world.lose(1)
+        assert client.run(WRITE) == []
+    world.advance(1)
+    assert client.take() == []
+    if interrupt:
+        interrupt(client)
+    world.advance(0.01 if interrupt else 0.1)
+    assert [each[:13] for each in client.take() if each[0] in "CE"] == [outcome]
+    world.elect(3)
+    assert world.client(3).rows("SELECT a FROM t ORDER BY a") == ["1", "2"]
 
 
 @pytest.mark.parametrize("next_leader", [2, 3])

@@ -139,37 +139,62 @@ def test_lost_amid_a_write(world: World, client: Client) -> None:
     "commit", [query("COMMIT"), bind(statement="c") + execute() + SYNC], ids=["query", "prepared"]
 )
 @pytest.mark.parametrize(
-    ("has_committed", "is_replaced", "answer"),
+    ("fate", "answer"),
     [
-        (True, True, "C COMMIT"),
-        (False, True, f"E ERROR 40001 {CHANGED}"),
-        (True, False, f"E ERROR 40003 {UNKNOWN}"),
+        ("committed", "C COMMIT"),
+        ("voided", "C COMMIT"),
+        ("voided after an effect", f"E ERROR 40001 {CHANGED}"),
+        ("nobody can tell", f"E ERROR 40003 {UNKNOWN}"),
     ],
-    ids=["committed", "voided", "nobody can tell"],
+    ids=["committed", "voided", "voided after an effect", "nobody can tell"],
 )
 def test_lost_before_the_answer_of_a_commit(
-    world: World, client: Client, commit: bytes, has_committed: bool, is_replaced: bool, answer: str
+    world: World, client: Client, commit: bytes, fate: str, answer: str
 ) -> None:
     client.send(parse("COMMIT", "c"), SYNC)
     client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
-    if has_committed:
-        world.upstream.mute()
-    else:
+    if "effect" in fate:
+        client.have_effect()
+    if "voided" in fate:
         world.upstream.freeze()
+    else:
+        world.upstream.mute()
     assert client.send(commit) == []
     world.lose(1)
-    if is_replaced:
+    if fate != "nobody can tell":
         world.elect(3)
     assert client.answers()[-2:] == [answer, "Z I"]
     world.elect(3)
-    assert client.rows("SELECT count(*) FROM t") == [str(2 + has_committed)]
+    assert client.rows("SELECT count(*) FROM t") == ["2" if "effect" in fate else "3"]
 
 
-def test_lost_amid_a_block(world: World, client: Client) -> None:
+@pytest.mark.parametrize("next_leader", [2, 3])
+def test_lost_amid_a_block(world: World, client: Client, next_leader: int) -> None:
     client.run("BEGIN")
     client.forward("INSERT INTO t VALUES (3, 'z')")
     client.begin_there("SELECT pg_sleep(5)")
     world.lose(1)
+    world.elect(next_leader)
+    assert client.answers(6) == ["T", "D ", "C SELECT 1", "Z T"]
+    client.connection.receive(query("COMMIT"))
+    assert client.answers(1) == ["C COMMIT", "Z I"]
+    assert client.rows("SELECT count(*) FROM t") == ["3"]
+
+
+@pytest.mark.parametrize("has_effect", [True, False], ids=["after an effect", "nobody leads"])
+def test_lost_amid_a_block_that_cannot_run_again(
+    world: World, client: Client, *, has_effect: bool
+) -> None:
+    client.run("BEGIN")
+    client.forward("INSERT INTO t VALUES (3, 'z')")
+    if has_effect:
+        client.have_effect()
+    client.begin_there("SELECT pg_sleep(5)")
+    world.lose(1)
+    if not has_effect:
+        world.advance(9.9)
+        assert client.take() == []
+        world.advance(1.1)
     assert client.take() == [f"E ERROR 40001 {CHANGED}", "Z E"]
     world.elect(3)
     assert client.run("SELECT 1")[0].startswith("E ERROR 25P02")
@@ -183,16 +208,48 @@ def test_lost_between_two_statements_of_a_block(world: World, client: Client) ->
     world.lose(1)
     world.elect(3)
     assert client.take() == []
-    assert client.run("SELECT * FROM t") == [f"E ERROR 40001 {CHANGED}", "Z E"]
-    assert client.run("ROLLBACK") == ["C ROLLBACK", "Z I"]
+    client.connection.receive(query("SELECT a FROM t ORDER BY a"))
+    assert client.answers(1) == ["T", "D 1", "D 2", "D 3", "C SELECT 3", "Z T"]
+    assert world.client(3).rows("SELECT count(*) FROM t") == ["2"]
+    assert client.run("COMMIT") == ["C COMMIT", "Z I"]
+    assert world.client(3).rows("SELECT count(*) FROM t") == ["3"]
 
 
-def test_a_block_that_is_lost_does_not_commit_in_silence(world: World, client: Client) -> None:
+def answer_uniquely(client: Client) -> None:
+    """Have a block give an answer that no later run gives."""
+    client.forward("SELECT pg_current_wal_lsn()")
+
+
+with_either_obstacle = pytest.mark.parametrize("obstruct", [Client.have_effect, answer_uniquely])
+
+
+@with_either_obstacle
+def test_lost_between_two_statements_of_a_block_that_cannot_run_again(
+    world: World, client: Client, obstruct
+) -> None:
     client.run("BEGIN")
     client.forward("INSERT INTO t VALUES (3, 'z')")
+    obstruct(client)
     world.lose(1)
     world.elect(3)
-    assert client.run("COMMIT") == [f"E ERROR 40001 {CHANGED}", "Z I"]
+    world.advance(1)
+    assert client.take() == []
+    assert client.run("SELECT * FROM t") == [f"E ERROR 40001 {CHANGED}", "Z E"]
+    assert client.run("ROLLBACK") == ["C ROLLBACK", "Z I"]
+    assert client.run("INSERT INTO t VALUES (3, 'free')") == ["C INSERT 0 1", "Z I"]
+
+
+@with_either_obstacle
+def test_a_block_that_is_lost_does_not_commit_in_silence(
+    world: World, client: Client, obstruct
+) -> None:
+    client.run("BEGIN")
+    client.forward("INSERT INTO t VALUES (3, 'z')")
+    obstruct(client)
+    world.lose(1)
+    world.elect(3)
+    client.connection.receive(query("COMMIT"))
+    assert client.answers(1) == [f"E ERROR 40001 {CHANGED}", "Z I"]
     assert client.rows("SELECT count(*) FROM t") == ["2"]
 
 
@@ -202,6 +259,45 @@ def test_a_block_that_is_lost_rolls_back_in_silence(world: World, client: Client
     assert client.run("ROLLBACK") == ["C ROLLBACK", "Z I"]
     world.elect(3)
     assert client.run("INSERT INTO t VALUES (3, 'z')") == ["C INSERT 0 1", "Z I"]
+
+
+@pytest.mark.parametrize(
+    ("also", "pause"), [("SELECT 1", 0), ("SELECT 1", 3), ("SELECT pg_advisory_xact_lock(1)", 0)]
+)
+@pytest.mark.parametrize(
+    ("parts", "answers"),
+    [
+        ([query("ABORT")], []),
+        ([parse("ROLLBACK"), bind() + execute(), SYNC], ["1", "2"]),
+        ([bind(statement="r") + execute() + SYNC], ["2"]),
+    ],
+    ids=["query", "in parts", "prepared"],
+)
+def test_a_rollback_does_not_wait_for_its_block_to_run_again(
+    world: World, client: Client, parts: list[bytes], answers: list[str], also: str, pause: float
+) -> None:
+    client.send(parse("ROLLBACK", "r"), SYNC)
+    client.forward("BEGIN; DELETE FROM t")
+    client.forward(also)
+    world.lose(1)
+    world.advance(pause)
+    assert [each for part in parts for each in client.send(part)] == [*answers, "C ROLLBACK", "Z I"]
+    world.elect(3)
+    world.advance(5)
+    other = world.client(3)
+    assert other.rows("SELECT pg_try_advisory_xact_lock(1)") == ["t"]
+    assert other.run("DELETE FROM t") == ["C DELETE 2", "Z I"]
+
+
+def test_a_rollback_to_a_savepoint_does(world: World, client: Client) -> None:
+    client.forward("BEGIN; DELETE FROM t WHERE a = 1")
+    client.forward("SAVEPOINT s; DELETE FROM t")
+    world.lose(1)
+    start(client, "ROLLBACK TO s")
+    world.elect(3)
+    assert client.answers(1) == ["C ROLLBACK", "Z T"]
+    assert client.run("COMMIT") == ["C COMMIT", "Z I"]
+    assert client.rows("SELECT a FROM t") == ["2"]
 
 
 def test_a_failed_block_that_is_lost_is_just_failed(world: World, client: Client) -> None:
@@ -238,10 +334,28 @@ def test_settings_of_a_block_that_is_lost_go_back(world: World, client: Client) 
     client.run("BEGIN")
     client.run("SET application_name = 'within'")
     client.forward("DELETE FROM t")
+    client.have_effect()
     world.lose(1)
     assert client.run("SELECT 1")[-1] == "Z E"
     client.run("ROLLBACK")
     assert client.rows("SHOW application_name") == ["before"]
+
+
+@pytest.mark.parametrize(("end", "name"), [("COMMIT", "within"), ("ROLLBACK", "before")])
+def test_settings_of_a_block_that_runs_again_follow_its_end(
+    world: World, client: Client, end: str, name: str
+) -> None:
+    client.run("SET application_name = 'before'")
+    client.run("BEGIN")
+    client.run("SET application_name = 'within'")
+    client.forward("DELETE FROM t")
+    world.lose(1)
+    world.elect(3)
+    world.advance(1)
+    assert client.forward("SHOW application_name") == ["T", "D within", "C SHOW", "Z T"]
+    assert client.forward(end)[0] == f"C {end}"
+    assert client.rows("SHOW application_name") == [name]
+    assert client.rows("SELECT count(*) FROM t") == ["0" if end == "COMMIT" else "2"]
 
 
 def test_settings_of_a_block_chained_behind_another_stay(world: World, client: Client) -> None:
@@ -257,12 +371,23 @@ def test_settings_of_a_block_chained_behind_another_stay(world: World, client: C
     assert client.rows("SHOW application_name") == ["kept"]
 
 
-def test_lost_amid_a_copy_that_may_commit(world: World, client: Client) -> None:
+@pytest.mark.parametrize(
+    ("rest", "error"),
+    [("COMMIT", f"40001 {CHANGED}"), ("COMMIT; SELECT 1", f"40003 {UNKNOWN}")],
+    ids=["a request", "no request"],
+)
+def test_lost_amid_a_copy_that_may_commit(
+    world: World, client: Client, rest: str, error: str
+) -> None:
     client.forward("BEGIN; INSERT INTO t VALUES (9, 'nine')")
-    assert client.run("COPY t FROM STDIN; COMMIT") == ["G"]
+    assert client.run(f"COPY t FROM STDIN; {rest}") == ["G"]
     client.send(copy_data("3\tthree\n"))
     world.lose(1)
-    assert client.take() == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
+    if rest == "COMMIT":  # The next leader tells that it has not committed.
+        assert client.take() == []
+        world.elect(3)
+        world.advance(1)
+    assert client.take() == [f"E ERROR {error}", "Z I"]
     # The rest of what the client sends is no protocol violation.
     assert client.send(copy_data("4\tfour\n"), COPY_DONE) == []
     world.elect(3)
@@ -286,17 +411,29 @@ def test_lost_amid_a_copy_in_a_block(world: World, client: Client) -> None:
     assert client.take() == [f"E ERROR 40001 {CHANGED}", "Z E"]
 
 
-def test_lost_amid_a_copy_out(world: World, client: Client) -> None:
+@pytest.mark.parametrize("has_effect", [False, True])
+def test_lost_amid_a_copy_out(world: World, client: Client, *, has_effect: bool) -> None:
     client.forward(
         "BEGIN; INSERT INTO t SELECT n, repeat('w', 9999) FROM generate_series(3, 999) n"
     )
-    client.connection.wire.backpressure.socket_full()
-    client.connection.receive(query("COPY t TO STDOUT"))
-    world.run()
+    if has_effect:
+        client.have_effect()
+    client.stop_reading()
+    client.run("COPY t TO STDOUT")
+    world.advance(0.1)
     world.lose(1)
-    client.connection.wire.backpressure.socket_drained()
-    world.run()
-    assert client.take()[-2:] == [f"E ERROR 40001 {CHANGED}", "Z E"]
+    client.read_on()
+    answers = client.take()
+    if has_effect:
+        assert answers[-2:] == [f"E ERROR 40001 {CHANGED}", "Z E"]
+        return
+    assert 1 < len(answers) < 999
+    world.elect(3)
+    answers = [each.split("\t")[0] for each in answers + client.answers()]
+    assert answers == ["H", *(f"d {n}" for n in range(1, 1000)), "c", "C COPY 999", "Z T"]
+    client.connection.receive(query("COMMIT"))
+    assert client.answers() == ["C COMMIT", "Z I"]
+    assert client.rows("SELECT count(*) FROM t") == ["999"]
 
 
 def test_a_leader_that_is_silent_before_a_batch(world: World, client: Client) -> None:
@@ -403,8 +540,17 @@ def end_epoch(world: World) -> None:
 
 
 def depose(world: World) -> None:
-    """Move the lead without the locks on rows."""
+    """Move the lead without handing the locks on rows over. Their holders claim them."""
     world.elect(3)
+
+
+def outlast(world: World, holder: Client, waiter: Client, lose) -> None:
+    """End a block for which a statement waits: with its epoch, or by a COMMIT after the loss."""
+    lose(world)
+    if lose is depose:
+        world.advance(3)
+        assert waiter.take() == []
+        assert holder.run("COMMIT") == ["C COMMIT", "Z I"]
 
 
 with_either_loss = pytest.mark.parametrize("lose", [end_epoch, depose])
@@ -447,10 +593,11 @@ def test_a_block_that_has_done_nothing_goes_on(world: World, lose) -> None:
 def test_a_statement_that_waits_goes_on_at_the_next_leader(world: World, lose) -> None:
     holder, client = world.client(1), world.client(1)
     holder.run("BEGIN; UPDATE t SET b = 'mine' WHERE a = 1")
-    start(client, "UPDATE t SET b = 'moved' WHERE a = 1")
-    lose(world)
+    start(client, "UPDATE t SET b = b || ' moved' WHERE a = 1")
+    outlast(world, holder, client, lose)
     assert client.answers() == ["C UPDATE 1", "Z I"]
-    assert world.client(3).rows("SELECT b FROM t WHERE a = 1") == ["moved"]
+    expected = "mine moved" if lose is depose else "x moved"
+    assert world.client(3).rows("SELECT b FROM t WHERE a = 1") == [expected]
 
 
 @with_either_loss
@@ -459,7 +606,7 @@ def test_an_extended_batch_that_waits_goes_on_at_the_next_leader(world: World, l
     holder.run("BEGIN; UPDATE t SET b = 'mine' WHERE a = 1")
     batch = parse("UPDATE t SET b = $1 WHERE a = 1", "u") + bind("moved", statement="u")
     assert client.send(batch + execute() + SYNC) == []
-    lose(world)
+    outlast(world, holder, client, lose)
     assert client.answers() == ["1", "2", "C UPDATE 1", "Z I"]
     assert client.send(bind("again", statement="u") + execute() + SYNC)[1] == "C UPDATE 1"
 
@@ -468,9 +615,11 @@ def test_an_extended_batch_that_waits_goes_on_at_the_next_leader(world: World, l
 def test_an_upstream_refuses_what_has_lost_its_leader(world: World, client: Client, lose) -> None:
     holder = world.client(1)
     holder.run("BEGIN; UPDATE t SET b = 'mine' WHERE a = 1")
-    client.begin_there("UPDATE t SET b = 'moved' WHERE a = 1")
-    lose(world)
+    client.begin_there("UPDATE t SET b = b || ' moved' WHERE a = 1")
+    outlast(world, holder, client, lose)
     assert client.answers() == ["C UPDATE 1", "Z I"]
+    expected = "mine moved" if lose is depose else "x moved"
+    assert world.client(3).rows("SELECT b FROM t WHERE a = 1") == [expected]
 
 
 def test_what_has_drawn_from_a_sequence_runs_again_and_leaves_a_gap(
@@ -617,18 +766,24 @@ def test_a_node_deposed_between_flush_and_execution(world: World) -> None:
         assert answers == ["2", "D 1", "C SELECT 1", "Z I"]
 
 
+@pytest.mark.parametrize(
+    ("has_effect", "answers"), [(False, ["Z T"]), (True, [f"E ERROR 40001 {CHANGED}", "Z E"])]
+)
 def test_a_statement_that_was_prepared_amid_a_lost_batch_stays(
-    world: World, client: Client
+    world: World, client: Client, answers: list[str], *, has_effect: bool
 ) -> None:
-    """Here the client has got more than that: the batch cannot be repeated."""
+    """Here the client has got more than that: the batch can be repeated only after its block."""
     client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
+    if has_effect:
+        client.have_effect()
     client.send(prepare("s", "SELECT a FROM t WHERE a = 1") + bind(statement="s") + execute())
     client.send(FLUSH)
     world.lose(1)
     world.elect(3)
-    assert client.send(SYNC) == [f"E ERROR 40001 {CHANGED}", "Z E"]
-    client.run("ROLLBACK")
+    assert client.send(SYNC) == answers
+    client.run("COMMIT")
     assert client.send(bind(statement="s") + execute() + SYNC) == ["2", "D 1", "C SELECT 1", "Z I"]
+    assert client.rows("SELECT count(*) FROM t") == ["2" if has_effect else "3"]
 
 
 def test_a_statement_that_was_prepared_amid_a_batch_stays_when_its_node_loses_its_epoch(
@@ -655,6 +810,7 @@ def test_nobody_is_told_of_a_loss_before_it_asks(world: World, client: Client) -
     """Between the answer to a Flush and the next message a driver takes an error for nonsense."""
     client.run("BEGIN")
     client.forward("INSERT INTO t VALUES (3, 'z')")
+    client.have_effect()
     assert client.send(prepare("s", "SELECT a FROM t WHERE a = 1")) == ["1"]
     world.lose(1)
     world.elect(3)
@@ -670,9 +826,38 @@ def test_nobody_is_told_of_a_loss_before_it_asks(world: World, client: Client) -
     assert client.rows("SELECT count(*) FROM t") == ["2"]
 
 
+def test_a_block_that_is_lost_behind_a_flush_goes_on(world: World, client: Client) -> None:
+    client.run("BEGIN")
+    client.forward("INSERT INTO t VALUES (3, 'z')")
+    assert client.send(prepare("s", "SELECT a FROM t WHERE a = 3")) == ["1"]
+    world.lose(1)
+    world.elect(3)
+    world.advance(5)
+    assert client.take() == []
+    assert client.send(bind(statement="s") + execute() + SYNC) == ["2", "D 3", "C SELECT 1", "Z T"]
+    assert client.run("COMMIT") == ["C COMMIT", "Z I"]
+    assert client.rows("SELECT count(*) FROM t") == ["3"]
+
+
+def test_who_awaits_the_answer_to_a_flush_gets_it_after_a_loss(
+    world: World, client: Client
+) -> None:
+    client.run("BEGIN")
+    client.forward("INSERT INTO t VALUES (3, 'z')")
+    assert client.send(parse("SELECT pg_sleep(5)") + bind() + execute() + FLUSH) == []
+    world.lose(1)
+    world.elect(3)
+    world.advance(6)
+    assert client.take() == ["1", "2", "D ", "C SELECT 1"]
+    assert client.send(SYNC) == ["Z T"]
+    assert client.run("COMMIT") == ["C COMMIT", "Z I"]
+    assert client.rows("SELECT count(*) FROM t") == ["3"]
+
+
 def test_who_awaits_the_answer_to_a_flush_is_told_of_a_loss(world: World, client: Client) -> None:
     client.run("BEGIN")
     client.forward("INSERT INTO t VALUES (3, 'z')")
+    client.have_effect()
     batch = parse("SELECT pg_sleep(5)") + bind() + execute() + FLUSH
     assert client.send(batch) == []
     world.lose(1)

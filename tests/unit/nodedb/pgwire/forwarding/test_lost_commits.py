@@ -85,7 +85,8 @@ def test_a_gateway_without_its_lease_leaves_it_in_doubt(world, client, last, is_
     ("first", "last", "told"),
     [
         ("BEGIN; INSERT INTO t VALUES (3, 'z')", "COMMIT", []),
-        ("BEGIN; INSERT INTO t VALUES (3, 'z')", "SELECT 1; COMMIT", ["ERROR 40003"]),
+        ("BEGIN; INSERT INTO t VALUES (3, 'z')", "SELECT 1; COMMIT", []),
+        ("BEGIN; INSERT INTO t VALUES (3, 'z')", "COMMIT; SELECT 1", ["ERROR 40003"]),
         ("UPDATE t SET b = b", "INSERT INTO t SELECT 3, 'z'", []),
     ],
 )

@@ -227,7 +227,34 @@ def test_the_budget_is_spent_behind_a_commit(world: World, client: Client) -> No
     assert client.answers(3) == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
 
 
-@pytest.mark.parametrize("text", [f"{APPEND}; COMMIT", "COMMIT; SET application_name = 'x'"])
+@pytest.mark.parametrize("next_leader", [2, 3])
+@pytest.mark.parametrize("has_committed", [True, False])
+def test_a_commit_that_ends_a_batch_is_a_request(
+    world: World, client: Client, next_leader: int, has_committed: bool
+) -> None:
+    client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
+    if has_committed:
+        run_unanswered(world, client, query(f"{APPEND}; COMMIT"))
+    else:
+        world.upstream.freeze()
+        assert client.run(f"{APPEND}; COMMIT") == []
+        world.lose(1)
+    world.elect(next_leader)
+    assert client.answers() == ["C UPDATE 1", "C COMMIT", "Z I"]
+    assert client.rows("SELECT b FROM t ORDER BY a") == ["x!", "y", "z"]
+
+
+def test_it_is_none_in_a_block_without_a_journal(world: World, client: Client) -> None:
+    client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
+    client.have_effect()
+    answers = lose_behind(world, client, query(f"{APPEND}; COMMIT"))
+    assert answers == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
+    assert client.rows("SELECT b FROM t ORDER BY a") == ["x!", "y", "z"]
+
+
+@pytest.mark.parametrize(
+    "text", [f"{APPEND}; COMMIT; SELECT 1", "COMMIT; SET application_name = 'x'"]
+)
 def test_what_is_no_request(world: World, client: Client, text: str) -> None:
     client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
     assert lose_behind(world, client, query(text)) == [f"E ERROR 40003 {UNKNOWN}", "Z I"]

@@ -69,9 +69,19 @@ def test_a_short_answer_that_cannot_be_written_closes_the_connection(world, clie
     client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
     client.forward("SELECT 1")
     fail_next_write(client)
-    answers = client.run("SELECT 1; COMMIT")
+    answers = client.run("SELECT 1; COMMIT; SELECT 'x'")  # No request: it is sent at once.
     assert not [each for each in answers if each.startswith("E")]
     assert client.is_closed
+
+
+def test_that_of_a_request_is_not_called_a_failure(world, client):
+    client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
+    fail_next_write(client)
+    answers = client.run("SELECT 1; COMMIT")
+    errors = [each for each in answers if each.startswith("E")]
+    assert errors == ["E FATAL 40003 the answer could not be passed on"]
+    assert client.is_closed
+    assert world.client().rows("SELECT b FROM t WHERE a = 3") == ["z"]
 
 
 @pytest.mark.parametrize("last", ["COMMIT", "INSERT INTO t VALUES (4, 'z'); COMMIT"])
