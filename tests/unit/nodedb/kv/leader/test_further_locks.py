@@ -69,7 +69,7 @@ def with_one_lock():
 def test_it_grants_and_records_as_a_request_does():
     (short, _, one), (general, _, other) = with_one_lock(), with_one_lock()
     version = short.take_another(*wanted_by(one), if_present=False)
-    assert Granted(one.lock_lease, [version], (), -1, 0) == general.take_at_once(request(KEY, 2))
+    assert Granted(one.lock_lease, [version], (), -1, 0, 1) == general.take_at_once(request(KEY, 2))
     assert repr(one) == repr(other)
     assert one.held == [b"first", KEY]
 

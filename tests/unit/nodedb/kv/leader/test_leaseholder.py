@@ -47,13 +47,26 @@ def test_a_repeated_commit_is_answered_from_its_record() -> None:
     assert leader.ask(request) == first
 
 
-def test_locks_retaken_by_a_late_request_do_not_revive_the_lock_lease() -> None:
+def test_a_late_request_does_not_revive_a_transaction_that_was_silent() -> None:
     leader = Leader()
     name = leader.begin()
     lock_lease = leader.lock(name).lock_lease
     for _ in range(int(UNWANTED_SILENCE_SECONDS) + 2):
         leader.node.timers.advance(1)
         leader.leaseholder.tick()
+    other = leader.begin()
+    assert leader.ask(leader.commit(other, leader.lock(other).lock_lease)).outcome
+
+    assert leader.node.group.records.outcome(name) == 0  # So no later leader restores its locks.
+    assert reason(leader.lock(name)) == r.LOCK_LEASE_OVER  # The first request, once more.
+    assert leader.ask(leader.commit(name, lock_lease, b"lost update")) == r.Ended(0)
+
+
+def test_locks_retaken_by_a_late_request_do_not_revive_the_lock_lease() -> None:
+    leader = Leader()
+    name = leader.begin()
+    lock_lease = leader.lock(name).lock_lease
+    leader.change_term()  # Nobody claims the lock.
     other = leader.begin()
     assert leader.ask(leader.commit(other, leader.lock(other).lock_lease)).outcome
 
