@@ -23,14 +23,14 @@ class BlockNotes:
 
     __slots__ = (
         "_give_back_count", "_held_count", "_is_error_passing", "_savepoint", "_session",
-        "_snapshot", "_transaction_id", "_write_count", "tape",
+        "_settings_version", "_snapshot", "_transaction_id", "_write_count", "tape",
     )  # fmt: skip
 
     def __init__(self, session: SessionContext) -> None:
         self._session = session
         self.tape = session.draws = DrawTape()
         self._transaction_id = self._held_count = self._give_back_count = 0
-        self._snapshot = self._write_count = 0
+        self._snapshot = self._write_count = self._settings_version = 0
         self._savepoint: SavepointMark | None = None
         self._is_error_passing = False
 
@@ -38,12 +38,16 @@ class BlockNotes:
         """Begin with a transaction of which the gateway knows all that it has done so far."""
         self._transaction_id = transaction.id
         self._held_count = self._give_back_count = self._snapshot = self._write_count = 0
+        self._settings_version = self._session.settings.version
         self._savepoint, self._is_error_passing = self._session.block.innermost_savepoint, False
 
     def note_error(self, error: Exception) -> None:
         """Note why the batch fails."""
-        is_sql = isinstance(error, SqlError)
-        self._is_error_passing = is_sql and error.sqlstate.startswith(_PASSING_ERRORS)
+        self._is_error_passing = (
+            isinstance(error, SqlError)
+            and error.sqlstate.startswith(_PASSING_ERRORS)
+            and not any(self._session.portals)  # No rollback takes a cursor's movement back.
+        )
 
     def describe(self, transaction: Transaction, shown: int) -> BlockNote | None:
         """Describe the batch that is ending; None if the block cannot run again.
@@ -59,7 +63,8 @@ class BlockNotes:
         if participants is not None and participants.give_back_count != self._give_back_count:
             self._give_back_count, self._held_count = participants.give_back_count, 0
             has_all_rows = True
-        for each in held[self._held_count :]:
+        added = held[self._held_count :]
+        for each in added:
             key = each.key if type(each) is StrongerLock else each
             if type(key) is int:
                 relations.append(key)
@@ -74,11 +79,17 @@ class BlockNotes:
                 snapshot = transaction.snapshot
             elif participants.replayed_at:
                 snapshot = participants.replayed_at
-            elif not rows and write_count == self._write_count:
-                # Its answer is all that it leaves. Any other batch may have read later still.
-                is_new = participants.snapshot != self._snapshot
-                snapshot = participants.snapshot if is_new else shown
+            elif (
+                participants.snapshot != self._snapshot
+                and len(added) == len(relations)
+                and write_count == self._write_count
+                and self._session.settings.version == self._settings_version
+                and not block.attached
+            ):
+                # It leaves only its answer. Other batches may keep what they have read later.
+                snapshot = participants.snapshot
             self._snapshot = participants.snapshot
+        self._settings_version = self._session.settings.version
         savepoint, is_void = block.innermost_savepoint, False
         if self._is_error_passing:
             self._is_error_passing, is_void = False, savepoint is self._savepoint

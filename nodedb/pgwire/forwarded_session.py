@@ -229,6 +229,8 @@ class ForwardedSession:
             self._refuse(reason, is_unavailable=True)
             self.connection.lost()
             return
+        if header.replay is not None and header.replay.run is not None:
+            self._sync.take(header.replay.run.state, {})
         if header.state is not None:
             self._sync.take(header.state, {})
         self._was_idle = block.state == "idle" and header.block is None
@@ -584,7 +586,12 @@ class ForwardedSession:
         try:
             await repeated.start()
         except SqlError as error:
-            self._refuse(error.message, is_unavailable=isinstance(error, CannotConnectNow))
+            participants, is_unserved = (
+                self.context.block.participants,
+                isinstance(error, CannotConnectNow),
+            )
+            may_have_locks = participants is not None and bool(participants.asked)
+            self._refuse(error.message, is_open=may_have_locks, is_unavailable=is_unserved)
             raise ConnectionLost("refused") from error
         assert self.context.block.transaction is not None
         self._notes.start(self.context.block.transaction)

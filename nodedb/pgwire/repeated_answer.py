@@ -26,5 +26,10 @@ class RepeatedAnswer:
         del out[: len(known) if has_matched else len(out)]
         return has_matched
 
+    @property
+    def has_failed(self) -> bool:
+        """Tell whether the whole part has come again, and is another."""
+        return not self._left and not self._is_same()
+
     def _is_same(self) -> bool:
         return self._found.digest() == self._expected

@@ -64,7 +64,7 @@ class RepeatedBlock:
         participants.inherited = run.rows
         is_unbroken = await self._inherit(participants)
         self._reads_past = run.may_read_past and (is_unbroken or not run.needs_locks)
-        follow_replay(session.settings, is_replaying=True)
+        follow_replay(session.settings, repeats_block=True)
         self._participants = participants
         self.begin_batch(self._step)
 
@@ -83,6 +83,7 @@ class RepeatedBlock:
         for group_id, answer in zip(leases, answers, strict=True):
             if isinstance(answer, r.Locked):
                 participants.lock_leases[group_id] = answer.lock_lease
+        participants.inherited_in = tuple(participants.lock_leases)
         # A leader frees the locks of an ended epoch without a record, and the next one may lag.
         node = self._session.node
         await node.transactions.catch_up(self._session.interrupts)
@@ -118,7 +119,7 @@ class RepeatedBlock:
         rows, modes = self._run.rows, participants.modes
         participants.inherited, participants.replayed_at = None, 0
         self._tape.repeat(())
-        follow_replay(self._session.settings, is_replaying=False)
+        follow_replay(self._session.settings, repeats_block=False)
         participants.take_back(
             (group_id, key)
             for key, (group_id, mode) in rows.items()

@@ -168,9 +168,11 @@ class Services:
         session.block.note_other_effects()
         if sequences.is_shared(sequence):
             draws, storage_id = session.draws, sequence.storage_id or sequence.id
-            if draws is None or (value := draws.earlier(storage_id)) is None:
+            if draws is None or (earlier := draws.earlier(storage_id)) is None:
                 keeper = sequences.keeper_of(sequence)
                 value = await session.sequence_values.draw(sequence, keeper, session.interrupts)
+            else:
+                value = int(earlier)
             if draws is not None:
                 draws.note(storage_id, value)
         else:
@@ -251,9 +253,15 @@ class Services:
         session = self._session
         session.check_leader("pg_advisory_lock()")
         current = session.block.ensure_transaction(session.query_start)
-        is_taken = await session.advisory_locks.take(
+        draws = None if wait else session.draws
+        # A lock that a lost run has found taken may be free by now.
+        is_taken = (
+            draws is None or draws.earlier("try") != 0
+        ) and await session.advisory_locks.take(
             key, current, shared=shared, transaction=transaction, wait=wait
         )
+        if draws is not None:
+            draws.note("try", int(is_taken))
         if is_taken:
             session.note_hold(current.epoch)
         return is_taken

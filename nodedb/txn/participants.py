@@ -159,10 +159,12 @@ class Participants:
     """It has not been told that its commit is refused."""
     was_claimed = False
     is_journaled = False
-    """A gateway knows its locks, and may claim them unless their end is in the log (rule 198)."""
+    """A gateway knows its locks, and may claim them unless their end is in the log (rule 204)."""
     awaits_heir = False
     inherited: dict[bytes, tuple[int, int]] | None = None
     """While it repeats a lost run: the group and the mode of each lock that that run had."""
+    inherited_in: tuple[int, ...] = ()
+    """The groups that have given it those locks."""
     give_back_count = 0
     timestamp_count = 0
     """How many timestamps its commit needs for a change record; 0 without one."""

@@ -36,7 +36,7 @@ Invariants, with their PROTOCOL rules:
   term. It checks that in the same synchronous step that looks at the state (rules 4, 37).
 * Pending writes and validations are valid for one term, and so are locks unless they are handed
   over or claimed. What was validated in one term is never proposed in another (rules 3, 27, 28,
-  142, 198).
+  142, 204).
 * Validation is one step that never waits (rule 13). Its pending writes and read locks stay until
   the outcome is applied (rules 1, 2, 10).
 * A transaction has one outcome: the first decision in its primary's log (rule 22). Asking the

@@ -1,4 +1,4 @@
-"""How a new leader restores the row locks of one that has failed (PROTOCOL rule 198).
+"""How a new leader restores the row locks of one that has failed (PROTOCOL rule 204).
 
 Before a term serves, its leader asks all processes what they held in the term before. It restores a
 claim only if no other transaction can have had those rows in between:

@@ -249,7 +249,7 @@ class CommitBatcher:
                 reply(_DEPOSED)  # The sender must deliver the decision again.
             elif isinstance(error, LeaderChanged):
                 # The refusal is not final: the next leader may have accepted a retry.
-                self._state.end(step.transaction_id, term)
+                self._state.withdraw(step.transaction_id, term)
                 reply(_DEPOSED)
             else:
                 reply(self._state.not_proposed(error, term, step.transaction_id).answer)

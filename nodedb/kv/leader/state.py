@@ -317,10 +317,20 @@ class LeaderState:
     def not_proposed(self, error: SqlError, term: int, transaction_id: int) -> Refusal:
         """End a transaction whose entry is certainly not in the log, and return the refusal."""
         if transaction_id:
-            # Record this first: a duplicate of the request may resume inside ``end``.
+            # Record this first: a duplicate of the request may resume inside ``withdraw``.
             self.records.note_refused(transaction_id)
-            self.end(transaction_id, term)
+            self.withdraw(transaction_id, term)
         return Refusal(_REASONS[type(error)], detail=error.detail or error.message)
+
+    def withdraw(self, transaction_id: int, term: int) -> None:
+        """End the pending writes and the lock lease of a transaction whose entry was refused.
+
+        Its locks stay until it releases them: if this answer is lost, it may claim them (rule 204).
+        """
+        if self.term == term:
+            if (holder := self.holders.get(transaction_id)) is not None:
+                self.holders.revoke(holder)
+            self.pending.remove(transaction_id)
 
     async def propose_settled(self, command: TransactionCommand | ClearStorage, term: int) -> bool:
         """Propose something that is already decided; a refusal tells the sender to retry.
@@ -347,7 +357,7 @@ class LeaderState:
             self.free(transaction_id)
 
     async def take_away(self, transaction_id: int) -> None:
-        """Release locks whose end must be in the log, because they might be claimed (rule 198).
+        """Release locks whose end must be in the log, because they might be claimed (rule 204).
 
         The transaction has to hold locks, and must not be committing here.
         """
@@ -361,7 +371,7 @@ class LeaderState:
         if self.serve() != term or self.holders.get(transaction_id) is not holder:
             return
         record = Outcome(transaction_id, 0, is_decision=True, aborted_at=aborted_at)
-        if await self.propose(record, term, transaction_id):
+        if await self.propose_settled(record, term):
             self.end(transaction_id, term)
 
     def free(self, transaction_id: int) -> None:

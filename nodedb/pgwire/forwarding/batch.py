@@ -124,8 +124,8 @@ class ClientBatch:
             self.is_closed = self.is_simple = True
         elif tag == _PARSE:
             self._note_raw_parse(raw)
-        if self._has_copied and tag in _EXECUTING:
-            self.statements = None  # They were worked out before the COPY opened the batch again.
+        if tag in _EXECUTING:
+            self.statements = None  # They may have been worked out before a COPY, or at a loss.
         self._kept_bytes += len(raw)
         if self.is_streaming and self._kept_bytes > KEPT_BYTES_MAX:
             self.is_kept = False
@@ -176,6 +176,8 @@ class ClientBatch:
     @property
     def may_be_resent(self) -> bool:
         """Tell whether its messages so far would get the same answer if they came at once."""
+        if self.has_relayed and not (self.is_closed or self._ends_in_flush):
+            return False  # The part that the client has got might not come before more is sent.
         return self.is_kept and not (self.is_copying or self._has_copied or self.is_ended)
 
     def note_resent(self) -> None:

@@ -7,10 +7,12 @@ import math
 from hashlib import blake2b
 from typing import TYPE_CHECKING, Final, Protocol
 
+from msgspec.structs import replace
+
 from cluster import features
 from nodedb.pgwire.forwarding.advisory_copies import COPIES_MAX, AdvisoryCopies
 from nodedb.pgwire.forwarding.batch import ClientBatch, statements_among, statements_in
-from nodedb.pgwire.forwarding.home_batches import is_whole_batch, may_unlock_midway
+from nodedb.pgwire.forwarding.home_batches import is_whole_batch, may_unlock_midway, only_commits
 from nodedb.pgwire.forwarding.journal import BlockJournal, JournalEntry
 from nodedb.pgwire.forwarding.replay import REASONS, BlockReplay, NotRecovered
 from nodedb.runtime.errors import LeaderChanged
@@ -25,6 +27,7 @@ if TYPE_CHECKING:
     from nodedb.pgwire.wire import ClientWire
     from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.peers import message as f
+    from nodedb.session.prepared_state import ParsedTexts
     from nodedb.session.session import Session
 
 _LOGGER: Final = logging.getLogger("nodedb.gateway")
@@ -100,6 +103,8 @@ class BlockRecovery:
         elif end.note is not None:
             digest = (batch.relayed_digest or _NO_ANSWER).digest()
             entry = JournalEntry(b"".join(batch.kept), digest, end.status, end.note)
+            if end.note.is_void and end.state is not None:
+                entry = entry._replace(left=_self_contained(end.state, batch.parsed))
             if not (batch.is_kept and journal.add(entry, end.state)):
                 self.end("size")
             elif end.note.advisory is not None:
@@ -147,11 +152,12 @@ class BlockRecovery:
         assert self.journal is not None
         self._batch, reason = batch, ""
         self._is_batch_unread = batch.started_at == math.inf
+        may_have_unlocked = was_sent and batch.may_commit and not only_commits(batch.statements)
         replay = BlockReplay(self, self._session, self._homes, self.journal)
         try:
             if not self.copies.are_unbroken:
                 raise NotRecovered("advisory")
-            await replay.run(vshard, was_amid_batch=was_sent)
+            await replay.run(vshard, was_amid_batch=was_sent, may_have_unlocked=may_have_unlocked)
         except NotRecovered as error:
             reason = error.args[0]
         except QueryCanceled as error:
@@ -224,3 +230,13 @@ class BlockRecovery:
         self._is_batch_unread = False
         statements = statements_among(self._front, messages)
         return ClientBatch("", ExecutionSite.EFFECTS, statements).only_rolls_back
+
+
+def _self_contained(changes: f.SessionState, parsed: ParsedTexts) -> f.SessionState:
+    """Return a batch's changes for a process that has not seen its Parse messages."""
+    prepared = []
+    for each in changes.prepared:
+        text, oids = parsed.get(each.checksum, (each.text, each.parameter_oids))
+        prepared.append(replace(each, text=text, parameter_oids=oids, checksum=0))
+    sequences = changes.sequences and replace(changes.sequences, cached={})
+    return replace(changes, prepared=tuple(prepared), sequences=sequences)

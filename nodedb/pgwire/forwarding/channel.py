@@ -76,6 +76,11 @@ class Channel:
         Runner(self._open(), self._ended).step()
 
     @property
+    def has_opened(self) -> bool:
+        """Tell whether there has been a stream."""
+        return self._stream is not None
+
+    @property
     def is_full(self) -> bool:
         """Tell whether to wait for ``on_room`` before sending more."""
         return self._is_full

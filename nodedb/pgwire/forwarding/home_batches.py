@@ -50,6 +50,7 @@ from sql.functions.long_calls import suspendable
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from nodedb.pgwire.forwarding.batch import ClientBatch
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.plans.home_route import HomeRoute
@@ -273,11 +274,16 @@ def only_commits(statements: Sequence[Statement | None] | None) -> bool:
     return isinstance(statements[0], CommitStatement) and not statements[0].chain
 
 
-def ends_in_commit(statements: Sequence[Statement | None] | None) -> bool:
-    """Tell whether such a COMMIT follows other statements, of which none ends the block."""
+def ends_in_commit(batch: ClientBatch) -> bool:
+    """Tell whether such a COMMIT ends a batch, and follows statements that do not end the block."""
+    statements = batch.statements
     if statements is None or len(statements) <= 1 or not only_commits(statements[-1:]):
         return False
-    return not any(changes_transaction(each)[1] for each in statements[:-1])
+    decoder = FrontendDecoder()
+    decoder.feed(b"".join(batch.kept))
+    tags = bytes(each[0] for each in iter(decoder.take_raw, None))
+    is_last = tags == b"Q" or tags.endswith(b"ES")
+    return is_last and not any(changes_transaction(each)[1] for each in statements[:-1])
 
 
 def may_unlock_midway(statements: Sequence[Statement | None] | None) -> bool:

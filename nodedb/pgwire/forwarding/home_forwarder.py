@@ -523,8 +523,7 @@ class HomeForwarder:
             header = await pass_on(self._wire, link, batch) if link.inbox else None
             if type(header) is f.BatchEnd:
                 if self._wire.repeated is not None and self._wire.has_diverged():
-                    self._recovery.end("differs")
-                    return f.RefusalHeader("the batch has given another answer")
+                    return self._note_divergence()
                 if header.state is not None and header.state.channels:
                     await self._session.node.notifications.skip_earlier()
                 self._take_end(link, header, batch.parsed)
@@ -536,10 +535,19 @@ class HomeForwarder:
                 return header
             elif link.inbox:
                 continue
+            elif self._wire.repeated is not None and not link.is_over:
+                # No more is sent, since that might commit, until the answer so far is the same.
+                if self._wire.repeated.has_failed or batch.is_clients_turn:
+                    return self._note_divergence()
+                await self._wait(link, batch)
             elif link.is_over and not self._awaits_client(batch):
                 return None
             elif link.is_over or not send_more(self._wire, link, batch):
                 await self._wait(link, batch)
+
+    def _note_divergence(self) -> f.RefusalHeader:
+        self._recovery.end("differs")
+        return f.RefusalHeader("the batch has given another answer")
 
     def _awaits_client(self, batch: HomeBatch) -> bool:
         """Tell whether an error has to wait, since the client would take it for an answer."""
@@ -650,8 +658,8 @@ class HomeForwarder:
                 self._recovery.before_sending(batch)
             is_open = session.block.forwarded_state == "open"
             is_request = is_open and home_batches.only_commits(batch.statements)
-            if is_open and not is_request and self._recovery.journal is not None:
-                is_request = batch.ends_in_commit = home_batches.ends_in_commit(batch.statements)
+            if is_open and not is_request and batch.statements and self._recovery.journal:
+                is_request = batch.ends_in_commit = home_batches.ends_in_commit(batch)
             if session.settings.new_defaults:
                 changes = link.sync.export_defaults()
         name = None

@@ -36,10 +36,12 @@ class JournalEntry(NamedTuple):
     digest: bytes
     status: str
     note: f.BlockNote
+    left: f.SessionState | None = None
+    """What a void batch has changed in the session. It stands in for running that batch."""
 
 
 class BlockJournal:
-    """Implements ``nodedb.txn.groups.lock_claims.JournaledBlock`` for one block."""
+    """Implements ``nodedb.txn.sharding.lock_claims.JournaledBlock`` for one block."""
 
     __slots__ = (
         "_byte_count",
@@ -52,7 +54,7 @@ class BlockJournal:
         "_listed_count",
         "_number",
         "_on_doubt",
-        "_placed_count",
+        "_placements",
         "_session",
         "base",
         "catalog",
@@ -81,8 +83,12 @@ class BlockJournal:
         self._earlier_statements: dict[str, PreparedStatement | None] = {}
         self._earlier_copies: dict[str, Any] = {}
 
-    def take_run(self, entries: list[JournalEntry]) -> None:
-        """Go on with the notes of a new run."""
+    def take_run(self, entries: list[JournalEntry], sequences: f.SequenceState | None) -> None:
+        """Go on with the notes of a new run, which may have drawn other values unseen."""
+        if sequences is not None:
+            values = self._session.sequence_values
+            self._earlier_copies.setdefault("sequences", values.export())
+            values.restore(sequences)
         if not self.may_inherit(self._number):
             self._ids.journaled.discard(self._number)
             self._number = -1 if self._number else 0
@@ -93,7 +99,7 @@ class BlockJournal:
         """Have ``may_have_gap`` count from now."""
         self._cutover = self._homes.routing.last_cutover
         client = self._global_locks = self._session.node.transactions.table_locks.global_client
-        self._placed_count = 0 if client is None else client.cached_locks.placed_count
+        self._placements = (0, ()) if client is None else client.cached_locks.mark()
 
     def start_from(self, block: f.BlockState) -> None:
         """Take as the base a block that has begun in this process."""
@@ -177,7 +183,7 @@ class BlockJournal:
         return (
             client is None
             or client is not self._global_locks
-            or client.cached_locks.may_have_placed(relations, self._placed_count)
+            or client.cached_locks.may_have_placed(relations, self._placements)
             or self._cutover != self._homes.routing.last_cutover
         )
 

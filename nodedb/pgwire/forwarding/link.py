@@ -122,6 +122,11 @@ class ForwardingLink:
         return self.is_finished or bool(self.broken_by)
 
     @property
+    def has_opened(self) -> bool:
+        """Tell whether the upstream may have got anything."""
+        return self._channel.has_opened
+
+    @property
     def may_send(self) -> bool:
         """Tell whether more data may be sent now."""
         return not self.is_on_hold and not self._channel.is_full

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 from msgspec.structs import replace
 
-from nodedb.pgwire.messages.codec import FrontendDecoder
 from nodedb.pgwire.messages.templates import SYNC
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers import message as f
@@ -35,8 +34,8 @@ RUNS_MAX: Final = 4
 """Runs that were lost or refused count too, but not upstreams that could not be reached."""
 BATCH_SECONDS_MAX: Final = 30.0
 """A batch may wait for a lock that another transaction has taken in a gap."""
-_FAILING: Final = b"P\0\0\0\x09\0!\0\0\0" + SYNC
-"""A Parse with a syntax error, which stands in for an error that need not come again."""
+_FAILING: Final = b"P\0\0\0\x0a!\0!\0\0\0" + SYNC
+"""A named Parse with a syntax error, which stands in for an error that need not come again."""
 
 REASONS: Final = {
     "differs": "It gave other answers when it ran again.",
@@ -79,20 +78,23 @@ class BlockReplay:
         self._homes = homes
         self._journal = journal
         self._now = session.node.clock.monotonic
-        self._has_read_past = False
+        self._has_read_past = self._is_unavailable = False
 
-    async def run(self, vshard: int, *, was_amid_batch: bool) -> None:
+    async def run(self, vshard: int, *, was_amid_batch: bool, may_have_unlocked: bool) -> None:
         """Have the block open at a new upstream. Raises NotRecovered."""
         journal, pause, tries, runs = self._journal, 0.0, 0, 0
         last = journal.entries[-1].note
         may_read_past = not any(each.note.has_other_locks for each in journal.entries)
-        if was_amid_batch and last.has_savepoints and not last.is_snapshot:
-            may_read_past = False  # An error may have released the locks behind a savepoint.
+        # The lost batch may have released locks, by an error behind a savepoint or by itself.
+        if not last.is_snapshot and (may_have_unlocked or (was_amid_batch and last.has_savepoints)):
+            may_read_past = False
+        self._session.sequence_values.drop_all_cached()  # A run that fails may draw them.
         deadline = self._now() + REQUEST_SECONDS
         while runs < RUNS_MAX and self._now() < deadline:
             link = self._host.open_for_replay(self._homes.stand_in_for(vshard, tries))
             tries += 1
             if link is not None:
+                holder, self._is_unavailable = journal.holder, False
                 self._has_read_past = may_read_past  # Until a note says otherwise.
                 try:
                     if await self._run_at(link, may_read_past=may_read_past):
@@ -102,6 +104,8 @@ class BlockReplay:
                         raise
                     may_read_past = False
                 self._host.give_up(link)
+                if journal.holder is holder and link.has_opened and not self._is_unavailable:
+                    may_read_past &= last.is_snapshot  # That run may have inherited the locks.
                 if link.has_served:
                     runs, deadline = runs + 1, self._now() + REQUEST_SECONDS
                 else:
@@ -122,29 +126,31 @@ class BlockReplay:
             not last.is_snapshot,
             journal.base,
             journal.reads,
+            journal.earlier_state(),
         )
         link.is_repeating, link.may_refuse_answer = True, False
-        repeated = []
+        repeated, sequences = [], run.state.sequences
         for entry in entries:
             is_first, note = entry is entries[0], entry.note
             number = note.number if journal.may_inherit(note.number) else 0
             step = f.ReplayStep(note.snapshot, note.drawn, number, entry is entries[-1], None)
             link.batch_number += 1
-            begin = f.BatchBegin(link.batch_number, is_journaled=True, replay=step)
+            begin = f.BatchBegin(link.batch_number, entry.left, is_journaled=True, replay=step)
             if is_first:
-                state = journal.earlier_state()
-                begin = replace(begin, state=state, replay=replace(step, run=run))
+                begin = replace(begin, replay=replace(step, run=run))
             link.begin_watch()
-            link.send(f.BATCH, begin, _failing(entry.raw) if note.is_void else entry.raw)
+            link.send(f.BATCH, begin, _FAILING if note.is_void else entry.raw)
             if is_first:
                 link.start()
             if (answer := await self._answer_from(link)) is None:
                 return False
             repeated.append(self._compared(entry, *answer))
+            for state in (entry.left, answer[0].state):
+                sequences = (state and state.sequences) or sequences
         link.end_watch()
         await self._check_meanwhile()
         link.is_repeating = False
-        journal.take_run(repeated)
+        journal.take_run(repeated, sequences)
         where = "the old snapshots" if self._has_read_past else "new snapshots"
         words = "a block has lost its upstream, and has run again at node %d: %d batches, at %s"
         extra = {"session": self._session.process_id}
@@ -163,6 +169,7 @@ class BlockReplay:
                     return header, digest.digest()
                 if type(header) is f.RefusalHeader:
                     link.has_served |= not header.is_unavailable
+                    self._is_unavailable = header.is_unavailable and not header.is_open
                     return None
             if link.is_over:
                 return None
@@ -179,6 +186,8 @@ class BlockReplay:
         self._has_read_past = note.has_read_past
         if note.has_read_past and not note.is_snapshot:
             self._journal.holder = note.holder  # It has all the locks, if it is lost in turn.
+        if note.has_read_past and _other_locks(note) != _other_locks(entry.note):
+            raise NotRecovered("differs")  # Old snapshots are right only under the old locks.
         if end.status != entry.status or not (entry.note.is_void or digest == entry.digest):
             raise NotRecovered("differs")
         return entry._replace(note=replace(note, is_void=entry.note.is_void))
@@ -205,9 +214,5 @@ class BlockReplay:
             raise NotRecovered("differs")
 
 
-def _failing(raw: bytes) -> bytes:
-    """Return a batch that prepares and closes the same statements, and then fails."""
-    decoder = FrontendDecoder()
-    decoder.feed(raw)
-    kept = (each for each in iter(decoder.take_raw, None) if each[:1] in (b"P", b"C"))
-    return b"".join(kept) + _FAILING
+def _other_locks(note: f.BlockNote) -> tuple[bool, set[object]]:
+    return note.has_other_locks, set(note.advisory[1] if note.advisory else ())

@@ -216,7 +216,7 @@ async def new_context(
     if is_distributed and plan is not None and plan.tenants is not None:
         within = confinement_of(session, plan, parameters, runs_now=reads == "planned")
     granted, tries_follower = None, is_distributed and reads in _PLANNED
-    tries_follower = tries_follower and not session.settings.is_replaying
+    tries_follower = tries_follower and not session.settings.repeats_block
     if tries_follower and plan is not None and session.settings.reads_at_replicas:
         granted = await granted_snapshot(session, transaction, plan, within)
     # A statement without tables takes no timestamp, so it has none to lend (rule 167).

@@ -228,6 +228,8 @@ class LostRun(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """The block before the journal's first batch, unless that batch begins it."""
     reads: list[tuple[int, list[bytes], list[tuple[bytes, bytes]]]]
     """The read sets of that block, as in ``BlockSnapshot``."""
+    state: "SessionState"
+    """What takes the session back to before that batch."""
 
 
 class ReplayStep(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -377,7 +379,8 @@ class RefusalHeader(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """Header of REFUSED.
 
     ``is_open``: the request may be committed, or will be; its slot tells. ``is_unavailable``: other
-    batches would be refused too.
+    batches would be refused too. For a journal's first batch, ``is_open`` says that the lost run's
+    locks may have been inherited.
     """
 
     reason: str

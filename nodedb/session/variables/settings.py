@@ -158,7 +158,6 @@ class Settings:
         "is_only_timed",
         "is_read_only",
         "is_replaying",
-        "is_replaying",
         "is_replica",
         "is_serializable",
         "is_snapshot",
@@ -184,6 +183,7 @@ class Settings:
         "read_level",
         "reads_at_replicas",
         "reg_resolver",
+        "repeats_block",
         "restricted_kinds",
         "rules",
         "search_path",
@@ -216,7 +216,7 @@ class Settings:
         self.is_serializable = False
         self.injects_errors = False
         self.compiled_plans = "auto"
-        self.is_replaying = False
+        self.repeats_block = False
         self.may_forward = True
         self.reads_at_replicas = True
         self.on_meaning_return: Callable[[], None] = lambda: None
@@ -867,7 +867,7 @@ def _set_methods(settings: Settings, _value: str) -> None:
     off = [name for name in _METHODS if settings.get(name) == "off"]
     strategies, columns = settings.get("nodedb.strategies"), settings.get("nodedb.columns")
     off += {"plain": [SHORTCUTS], "eager": [WAITING]}.get(strategies, [])
-    off += [POINT_PLANS] if settings.is_replaying else []
+    off += [POINT_PLANS] if settings.repeats_block else []
     settings.compiled_plans = settings.get("nodedb.compiled_plans")
     if strategies == "eager":  # It turns on nothing that is off.
         columns = "always" if columns == "on" else columns
@@ -879,9 +879,9 @@ def _set_methods(settings: Settings, _value: str) -> None:
     _renew_meaning(settings)
 
 
-def follow_replay(settings: Settings, *, is_replaying: bool) -> None:
+def follow_replay(settings: Settings, *, repeats_block: bool) -> None:
     """Have only operators run statements while a lost block is repeated: they read at snapshots."""
-    settings.is_replaying = is_replaying
+    settings.repeats_block = repeats_block
     _set_methods(settings, "")
 
 

@@ -8,18 +8,20 @@ the server, the cached lock acquires the lock.
 from __future__ import annotations
 
 from collections import deque
-from itertools import islice
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
 from nodedb.txn.global_locks.message import CachedLockOutcome, EntryName, PlaceCachedLock, WantLock
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Hashable
+    from collections.abc import Callable, Collection, Hashable, Sequence
 
     from nodedb.kv.locks.table import LockRequest, LockTable
     from nodedb.txn.global_locks.message import GlobalResource
 
 REMEMBERED_MAX: Final = 1024
+PlacementMark = tuple[int, "Sequence[GlobalResource]"]
+"""How many cached locks were ever placed, and the resources of those that stand."""
 
 
 class StandIn:
@@ -45,21 +47,28 @@ class CachedLocks:
         self._places: dict[EntryName, LockRequest] = {}
         self._attempts: dict[EntryName, int] = {}
         """The attempt number of each cached lock that the current server has placed."""
-        self.placed_count = 0
+        self._placed_count = 0
         self._placed: deque[GlobalResource] = deque(maxlen=REMEMBERED_MAX)
 
-    def may_have_placed(self, relations: Collection[int], earlier_count: int) -> bool:
-        """Tell whether anybody has asked for a strong lock on some relations since such a count."""
-        count = self.placed_count - earlier_count
-        newest = islice(reversed(self._placed), count)
-        return count > len(self._placed) or any(each in relations for each in newest)
+    def mark(self) -> PlacementMark:
+        """Return what ``may_have_placed`` counts from."""
+        standing = self._cached_locks and [
+            each.want.resource for each in self._cached_locks.values()
+        ]
+        return self._placed_count, standing or ()
+
+    def may_have_placed(self, relations: Collection[int], mark: PlacementMark) -> bool:
+        """Tell whether anybody has had or wanted a strong lock on some relations since a mark."""
+        count = self._placed_count - mark[0]
+        since = chain(mark[1], islice(reversed(self._placed), count))
+        return count > len(self._placed) or any(each in relations for each in since)
 
     def place(self, message: PlaceCachedLock) -> None:
         """Bring a cached lock into the state that the server asks for."""
         name, want = message.name, message.want
         cached = self._cached_locks.setdefault(name, StandIn(name, want))
         self._attempts[name] = message.attempt
-        self.placed_count += 1
+        self._placed_count += 1
         self._placed.append(want.resource)
         if want.is_granted:
             # If this cached lock is new here, this process's epoch is new too. Local holders of the

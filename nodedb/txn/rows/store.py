@@ -196,7 +196,11 @@ class StatementStore(RowView):
         """End the current command, and return the view of the next one."""
         transaction = self.transaction
         self.buffer.command += COMMAND_STEP
-        timestamp = self.timestamp if transaction.is_snapshot else self.fresh_timestamp()
+        participants = transaction.participants
+        is_fixed = transaction.is_snapshot or (
+            participants is not None and participants.replayed_at
+        )
+        timestamp = self.timestamp if is_fixed else self.fresh_timestamp()
         return self._view(timestamp, self.buffer.command, self.reads)
 
     def within(self, confinement: Confinement) -> Self:

@@ -16,10 +16,10 @@ from nodedb.runtime.waiter import Interrupts
 from nodedb.txn.commit.decisions import Decisions
 from nodedb.txn.groups.coordinator import PAUSE_SECONDS_MIN, REQUEST_SECONDS
 from nodedb.txn.groups.local_groups import ColdKey, LocalGroups, NotLocal
-from nodedb.txn.groups.lock_claims import LockClaims
 from nodedb.txn.groups.refusals import unreachable
 from nodedb.txn.participants import Level, Participants
 from nodedb.txn.replicated.mirrors import Mirrors
+from nodedb.txn.sharding.lock_claims import LockClaims
 from nodedb.txn.sharding.relocation import Relocation
 from nodedb.txn.snapshots.granting import Granting
 from nodedb.txn.snapshots.local_snapshots import LocalSnapshots

@@ -81,7 +81,7 @@ def _claim_of(participants: Participants, group_id: int) -> LockClaim:
     modes = {key: mode for key, mode in participants.modes.items() if places[key] == group_id}
     vshards = {participants.vshard_of(key) for key in modes if key >= FIRST_TABLE_STORAGE_ID}
     for key, (place, mode) in (participants.inherited or {}).items():
-        if place == group_id:
+        if place == group_id and place in participants.inherited_in:
             modes[key] = max(mode, modes.get(key, 0))
     return LockClaim(
         participants.id,
