@@ -214,6 +214,9 @@ INTERNAL_VIEWS: Final[dict[str, Columns]] = {
         ("replica_reads", INT8),
         ("replica_reads_missed", INT8),
         ("replica_miss_reason", TEXT),
+        ("blocks_recovered", INT8),
+        ("blocks_lost", INT8),
+        ("block_loss_reason", TEXT),
     ),
     "lock_waits": (
         ("waiter_pid", INT4),

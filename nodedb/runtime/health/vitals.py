@@ -63,3 +63,6 @@ class Vitals(msgspec.Struct, frozen=True, kw_only=True):
     replica_reads: int = 0
     missed_replica_reads: dict[str, int] = {}
     """By reason. These three count since the start, as the metrics of the same names do."""
+    recovered_blocks: int = 0
+    lost_blocks: dict[str, int] = {}
+    """By reason. These two count since the start too."""

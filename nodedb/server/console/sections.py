@@ -67,6 +67,7 @@ SECTIONS: Final[dict[str, Section]] = {
         " disk_read_bytes_per_second, disk_read_ms, disk_read_waiters, log_flush_ms,"
         " log_flush_percent, disk_overloaded_percent, disk_writes_per_second,"
         " forwarded_batches, replica_reads, replica_reads_missed, replica_miss_reason,"
+        " blocks_recovered, blocks_lost, block_loss_reason,"
         f" {_moments('started_at', 'certificate_expires_at')}"
         " FROM nodedb_internal.node_health ORDER BY node_id",
         period_seconds=2.0,

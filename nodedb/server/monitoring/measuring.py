@@ -145,6 +145,8 @@ class VitalsMeter:
             ),
             disk=self.disk.recent(),
             forwarded_batches=0 if homes is None else homes.sent_count,
+            recovered_blocks=0 if homes is None else homes.recovered_count,
+            lost_blocks={} if homes is None else dict(homes.unrecovered_counts),
             replica_reads=0 if snapshots is None else snapshots.read_count,
             missed_replica_reads={} if snapshots is None else snapshots.misses_by_name(),
         )

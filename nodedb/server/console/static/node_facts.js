@@ -4,6 +4,16 @@ import { bytes, duration, h, milliseconds, moment, now, number, percent, plural,
 import { bar } from "./parts.js";
 
 const CERTIFICATE_SECONDS = 30 * 86400;
+const LOSSES = {
+  differs: "they gave other answers when they ran again",
+  definitions: "their tables were altered",
+  unreachable: "no other process could run them in time",
+  size: "they were too large for a journal",
+  effects: "they had effects outside their transactions",
+  advisory: "their advisory locks could not be kept",
+  batch: "their last statements could not be sent again",
+  unjournaled: "they had no journal",
+};
 const MISSES = {
   leader: "the leader granted no snapshot",
   behind: "the rows here were behind",
@@ -69,6 +79,11 @@ export const facts = {
     return `${plural(node.replica_reads, "read")} answered here, ${plural(node.forwarded_batches, "request")} forwarded`;
   },
   misses: (node) => (node.replica_reads_missed ? `${number(node.replica_reads_missed)}, mostly because ${MISSES[node.replica_miss_reason]}` : ""),
+  blocks(node) {
+    if (!node.blocks_recovered && !node.blocks_lost) return "";
+    const lost = node.blocks_lost ? `, ${number(node.blocks_lost)} failed, mostly because ${LOSSES[node.block_loss_reason]}` : "";
+    return `${number(node.blocks_recovered)} went on${lost}`;
+  },
   flushes: (node) => (node.log_flush_percent === null ? "" : `${percent(node.log_flush_percent)} of the time${node.log_flush_ms ? `, ${milliseconds(node.log_flush_ms)} each` : ""}`),
   checkpoints: (node) => (node.disk_overloaded_percent ? state(`behind ${percent(node.disk_overloaded_percent)} of the time`, "doubtful") : ""),
   certificate(node) {

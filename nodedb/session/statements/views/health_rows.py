@@ -143,6 +143,7 @@ def _columns(machine: _Machine) -> dict[str, Datum]:
             "cache_room_bytes": max(room, 0),
             "disk_writes_per_second": sum(each.disk_writes_per_second for each in vitals),
             **_read_places(vitals),
+            **_lost_blocks(vitals),
         }
     expiries = [(at_us, file) for each in vitals for file, at_us in each.certificates.items()]
     if expiries:
@@ -172,6 +173,16 @@ def _read_places(vitals: list[Vitals]) -> dict[str, object]:
         "replica_reads": sum(each.replica_reads for each in vitals),
         "replica_reads_missed": missed.total(),
         "replica_miss_reason": max(sorted(missed), key=missed.__getitem__, default=None),
+    }
+
+
+def _lost_blocks(vitals: list[Vitals]) -> dict[str, object]:
+    """Return what has become of the blocks whose upstream was lost, and the main reason to fail."""
+    lost: Counter[str] = sum((Counter(each.lost_blocks) for each in vitals), Counter())
+    return {
+        "blocks_recovered": sum(each.recovered_blocks for each in vitals),
+        "blocks_lost": lost.total(),
+        "block_loss_reason": max(sorted(lost), key=lost.__getitem__, default=None),
     }
 
 

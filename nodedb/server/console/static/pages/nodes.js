@@ -24,6 +24,7 @@ function card(node) {
           ["Reads from disk", facts.reads(node)],
           ["For other leaders", facts.places(node)],
           ["Reads sent on", facts.misses(node)],
+          ["Interrupted blocks", facts.blocks(node)],
           ["Log flushes", facts.flushes(node)],
           ["Checkpoints", facts.checkpoints(node)],
           ["Memory of queries", bytes(node.query_memory_bytes)],
