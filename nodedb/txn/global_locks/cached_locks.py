@@ -11,7 +11,14 @@ from collections import deque
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final
 
-from nodedb.txn.global_locks.message import CachedLockOutcome, EntryName, PlaceCachedLock, WantLock
+from nodedb.kv.locks.table import CatalogResource
+from nodedb.txn.global_locks.message import (
+    GATE,
+    CachedLockOutcome,
+    EntryName,
+    PlaceCachedLock,
+    WantLock,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection, Hashable, Sequence
@@ -58,10 +65,16 @@ class CachedLocks:
         return self._placed_count, standing or ()
 
     def may_have_placed(self, relations: Collection[int], mark: PlacementMark) -> bool:
-        """Tell whether anybody has had or wanted a strong lock on some relations since a mark."""
+        """Tell whether anybody has had or wanted a strong lock on some relations since a mark.
+
+        The gate of any replicated table counts too, because it excludes the locks on parent rows.
+        """
         count = self._placed_count - mark[0]
         since = chain(mark[1], islice(reversed(self._placed), count))
-        return count > len(self._placed) or any(each in relations for each in since)
+        return count > len(self._placed) or any(
+            each in relations or (isinstance(each, CatalogResource) and each.kind == GATE)
+            for each in since
+        )
 
     def place(self, message: PlaceCachedLock) -> None:
         """Bring a cached lock into the state that the server asks for."""

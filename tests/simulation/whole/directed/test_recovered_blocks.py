@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tests.simulation.whole.cluster import Cluster
-from tests.simulation.whole.directed.clients import blocked, outcome, roles
+from tests.simulation.whole.directed.clients import blocked, outcome, repeating, roles
 from tests.simulation.whole.launcher import simulate
 from tests.simulation.whole.world import until
 
@@ -283,3 +283,34 @@ async def lose_a_lock_and_then_the_leader(world, forwarding: str) -> None:
 @pytest.mark.parametrize("forwarding", ["on", "off"])
 def test_a_lock_that_another_has_had_is_not_claimed(forwarding) -> None:
     simulate(lose_a_lock_and_then_the_leader, forwarding)
+
+
+async def commit_amid_kills(world, text: str, forwarding: str) -> None:
+    cluster, *_ = await _start(world)
+    for turn in range(3):
+        leader, *others = await roles(cluster)
+        clients = [
+            await node.connect(server_settings={"nodedb.forwarding": forwarding}) for node in others
+        ]
+        told = []
+
+        async def commit(client, told=told, turn=turn):
+            name = f"n{turn}_{client.get_server_pid()}_{len(told)}"
+            await client.execute("BEGIN")
+            await client.execute(text.format(name=name))
+            told.append(name)
+
+        async with repeating(clients, commit):
+            await asyncio.sleep(0.1 + turn * 0.013)
+            leader.kill()
+            await asyncio.sleep(0.1)
+        stored = await others[0].query("SELECT kind FROM items WHERE kind LIKE $1", f"n{turn}%")
+        assert sorted(name for (name,) in stored) == sorted(told)
+        leader.start()
+
+
+@pytest.mark.parametrize("forwarding", ["on", "off"])
+@pytest.mark.parametrize("ddl", ["", "CREATE TABLE {name} (n int);"], ids=["rows", "DDL"])
+def test_a_commit_in_flight_has_a_known_outcome(ddl, forwarding) -> None:
+    text = f"INSERT INTO items (kind) VALUES ('{{name}}'); {ddl} COMMIT"
+    simulate(commit_amid_kills, text, forwarding)
