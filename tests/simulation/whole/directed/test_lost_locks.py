@@ -1,7 +1,9 @@
 """A block whose lock has ended with its leader gets 40001, not the errors that follow from that."""
 
 import asyncpg
+import pytest
 
+from nodedb.txn.groups import lock_claims
 from tests.simulation.whole.cluster import Cluster
 from tests.simulation.whole.launcher import simulate
 from tests.simulation.whole.world import until
@@ -44,7 +46,12 @@ async def _state(call) -> str:
     return "ok"
 
 
-async def lose_the_parents_leader(world) -> tuple[list[str], list[str]]:
+def _claim_nothing() -> None:
+    """Have every transaction of this process hold too many locks to claim them."""
+    lock_claims.CLAIMED_BYTES_MAX = 0
+
+
+async def lose_the_parents_leader(world, is_claimed: bool) -> tuple[list[str], list[str]]:
     cluster = await Cluster(world).start()
     node, victim = await cluster.leader(1), await cluster.leader(2)
     async with node.session() as connection:
@@ -57,16 +64,20 @@ async def lose_the_parents_leader(world) -> tuple[list[str], list[str]]:
     for (home, _), group_id in zip(await node.query(homes), (2, 1), strict=True):
         await node.query(f"ALTER CLUSTER MOVE VSHARDS {home} TO GROUP {group_id}")
     await until(are_apart, 30, "move of the homes")
-    doomed = await _blocks_with_locks(node)
+    earlier = await _blocks_with_locks(node)
+    if not is_claimed:
+        node.call(_claim_nothing)
     victim.kill()
-    await node.query("UPDATE a.parents SET id = 1")
+    update = "UPDATE a.parents SET id = 1 WHERE id = (TABLE a.parents FOR UPDATE NOWAIT)"
+    assert await _state(node.query(update)) == ("55P03" if is_claimed else "ok")
     await node.query(STATEMENTS[0])
     await node.query(DEFERRED)
     sound = await _blocks_with_locks(node)
-    return [await _state(call) for call in doomed], [await _state(call) for call in sound]
+    return [await _state(call) for call in earlier], [await _state(call) for call in sound]
 
 
-def test_only_blocks_that_have_lost_a_lock_are_told_to_retry() -> None:
-    doomed, sound = simulate(lose_the_parents_leader)
+@pytest.mark.parametrize("is_claimed", [False, True])
+def test_only_blocks_that_have_lost_a_lock_are_told_to_retry(is_claimed: bool) -> None:
+    earlier, sound = simulate(lose_the_parents_leader, is_claimed)
     assert sound == ["23505"] * 4 + ["P0001"] * 2 + ["22012"] * 2 + ["23505"]
-    assert doomed == ["40001"] * 9
+    assert earlier == (sound if is_claimed else ["40001"] * 9)
