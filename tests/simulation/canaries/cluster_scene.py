@@ -3,9 +3,12 @@
 from contextlib import contextmanager
 from functools import partial
 
+import pytest
+
 from cluster.metadata.command import WantVshards
 from cluster.raft.message import AppendRequest
 from nodedb.kv.leader.group_leader import GroupLeader
+from nodedb.txn.groups import lock_claims
 from nodedb.txn.participants import Level
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
@@ -171,12 +174,18 @@ class ClusterScene(Calm):
         return self.newest_leader(group_id).groups.leaseholders[group_id]
 
     def lead(self, group_id: int, successor) -> None:
-        """Change a group's leader as a failure would, without a hand-over of its locks."""
+        """Change a group's leader as a failure would: its locks are claimed, not handed over."""
         self.until(lambda: self.newest_leader(group_id))
         if not successor.leads(group_id):
             self.newest_leader(group_id).replicator.transfer_leadership(group_id, successor.node_id)
         state = successor.groups.leaseholders[group_id].state
         self.until(lambda: state.is_serving() and state.began)
+
+    def lose_locks(self, group_id: int, successor) -> None:
+        """Do the same while every transaction has too many locks to claim them."""
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(lock_claims, "CLAIMED_BYTES_MAX", 0)
+            self.lead(group_id, successor)
 
     def want(self, key: bytes, group_id: int) -> None:
         assert self._order(WantVshards(group_id, (place_of(key),)))

@@ -36,7 +36,7 @@ from tests.simulation.canaries.cluster_scene import (
     part,
     read,
 )
-from tests.simulation.canaries.table import Canary, each_of, nothing, nothing_awaited, require
+from tests.simulation.canaries.table import SEED, Canary, each_of, nothing, nothing_awaited, require
 from tests.simulation.keyed_workloads import place_of
 from tests.simulation.scene import X, append
 
@@ -171,7 +171,7 @@ def a_prepared_lock_meets_a_new_leader(scene, *, is_long=False):
 
 def a_lock_is_lost_with_its_leader(scene):
     transaction = scene.appending(b"a", A)
-    scene.lead(2, scene.far)
+    scene.lose_locks(2, scene.far)
     scene.append(b"b", A)
     scene.outcome(Task(transaction.commit()))
     scene.expect(A, b"b")
@@ -181,7 +181,7 @@ def a_lock_is_lost_before_a_commit_in_one_step(scene):
     """The coordinator leads the group when it locks, and again when it commits."""
     scene.lead(2, scene.leader)
     transaction = scene.appending(b"a", A)
-    scene.lead(2, scene.far)
+    scene.lose_locks(2, scene.far)
     scene.append(b"b", A)
     scene.lead(2, scene.leader)
     scene.outcome(Task(transaction.commit()))
@@ -190,13 +190,22 @@ def a_lock_is_lost_before_a_commit_in_one_step(scene):
 
 def a_leader_goes_and_returns_while_the_oracle_is_asked(scene):
     oracle, commit = _await_timestamp(scene, scene.appending(b"a", A))
-    scene.lead(2, scene.far)
+    scene.lose_locks(2, scene.far)
     scene.append(b"b", A)
     scene.lead(2, scene.near)
     oracle.release()
     scene.outcome(commit)
     scene.pass_time(0.1)
     scene.expect(A, b"b")
+
+
+def test_a_commit_whose_locks_are_claimed_goes_first_at_the_next_leader():
+    scene = ClusterScene(SEED)
+    _, commit = _await_timestamp(scene, scene.appending(b"a", A))
+    scene.lead(2, scene.far)
+    scene.append(b"b", A)
+    assert scene.outcome(commit) == "ok"
+    scene.expect(A, b"ab")
 
 
 # Timestamps

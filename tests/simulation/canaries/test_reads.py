@@ -17,6 +17,7 @@ from nodedb.kv.requests import request as r
 from nodedb.kv.requests.request_locks import InspectKeys
 from nodedb.server.member.groups.group_timestamps import GroupTimestamps
 from nodedb.server.member.leadership import leadership
+from nodedb.server.member.transactions.lock_claim_calls import GATHER_SECONDS
 from nodedb.txn.groups.local_groups import NotLocal
 from nodedb.txn.rows.routed_store import RoutedStore
 from nodedb.txn.sharding.router import Router
@@ -98,6 +99,7 @@ def a_new_leader_has_yet_to_apply_a_commit(scene):
     scene.until(lambda: own_entry.held)
     assert scene.leader_of(2).group.newest(A) is None
     reading = Task(scene.leader_of(2).answer(r.Read((A,), timestamp)))
+    scene.pass_time(GATHER_SECONDS)  # No term serves before it has asked for claims of row locks.
     own_entry.release()
     require(scene.result(reading) != r.Payloads([None]), MISSED)
 
