@@ -7,6 +7,7 @@ import io
 import pytest
 
 from nodedb.pgwire.repeated_answer import RepeatedAnswer
+from nodedb.session.context.home_leaders import AVOIDED_SECONDS
 from nodedb.txn.locking import read_locks
 from tests.simulation.whole.cluster import AT_LEADERS
 from tests.simulation.whole.directed.clients import (
@@ -34,6 +35,7 @@ async def start(world):
     cluster = await with_table(world, 3, *AT_LEADERS)
     await cluster.nodes[0].query("CREATE TABLE r (id int PRIMARY KEY, v int)")
     await cluster.nodes[0].query(f"INSERT INTO r SELECT generate_series(1, {ROWS}), 0")
+    await cluster.nodes[0].query("CREATE SEQUENCE effect OWNED BY t.v")
     await cluster.nodes[0].query("CREATE ROLE reader SUPERUSER")
     return cluster
 
@@ -80,7 +82,9 @@ async def test_readers_go_on_with_their_snapshots_cursors_and_locks(cluster, fai
     repeatable = await after(gateway, f"{REPEATABLE}; {SUM}", *variables)
     serializable = await after(gateway, "BEGIN ISOLATION LEVEL SERIALIZABLE", SUM)
     committed, finished, running = [await after(gateway, "BEGIN", SUM) for _ in range(3)]
+    [(written,)] = await other.query("SELECT v FROM t")
     writer = await after(gateway, "BEGIN", SUM, "UPDATE t SET v = v + 1")
+    setter = await after(gateway, "BEGIN", SUM, "SELECT setval('effect', 5)")
     locker = await after(gateway, "BEGIN", SUM, "LOCK r IN ACCESS SHARE MODE")
     await other.query(CHANGE)
     answer = asyncio.create_task(running.fetchval(f"SELECT ({SUM}) FROM pg_sleep(2)"))
@@ -102,7 +106,9 @@ async def test_readers_go_on_with_their_snapshots_cursors_and_locks(cluster, fai
         await repeatable.execute("ROLLBACK TO s")
         assert await repeatable.fetch(state) == [(total, "1", "reader")]
         assert await serializable.fetchval(SUM) == total
-        assert await outcome(writer, "COMMIT") == await outcome(locker, "COMMIT") == "40001"
+        assert await outcome(writer, "COMMIT") == await outcome(locker, "COMMIT") == "COMMIT"
+        assert await other.query("SELECT v FROM t") == [(written + 1,)]
+        assert await outcome(setter, "COMMIT") == "40001"
         assert await outcome(serializable, "UPDATE t SET v = 0; COMMIT") == "40001"
         assert await outcome(committed, "UPDATE t SET v = 0; COMMIT") == "COMMIT"
         assert await outcome(finished, "COMMIT") == await outcome(running, "COMMIT") == "COMMIT"
@@ -113,23 +119,25 @@ async def test_readers_go_on_with_their_snapshots_cursors_and_locks(cluster, fai
             assert not locking.done()
             assert await outcome(client, "COMMIT") == "COMMIT"
         assert await locking == "COMMIT"
+    await asyncio.sleep(AVOIDED_SECONDS)  # The gateway forwards again.
 
 
 @pytest.mark.every_run
+@pytest.mark.parametrize(("end", "told"), [("COMMIT", "COMMIT"), ("COMMIT; SELECT", "40003")])
 @simulated(start)
-async def test_a_batch_that_may_have_committed_a_reading_block_is_not_run_again(cluster):
+async def test_a_batch_that_may_have_committed_a_reading_block_is_not_run_again(cluster, end, told):
     leader, other, gateway = await roles(cluster)
     [(before,)] = await other.query(SUM)
     client = await after(gateway, "BEGIN", SUM)
     answers = [(leader.host, gateway.host)]
     cluster.world.network.cut(answers)
-    ending = asyncio.create_task(outcome(client, f"{CHANGE}; COMMIT"))
+    ending = asyncio.create_task(outcome(client, f"{CHANGE}; {end}"))
     await asyncio.sleep(0.2)
     assert await other.query(SUM) == [(before + 2,)]
     async with killed(leader):
         found = await ending
         cluster.world.network.heal(answers)
-    assert (found, await other.query(SUM)) == ("40003", [(before + 2,)])
+    assert (found, await other.query(SUM)) == (told, [(before + 2,)])
 
 
 @pytest.mark.every_run
