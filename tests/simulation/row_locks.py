@@ -1,7 +1,8 @@
 """Three processes lock rows at each other, with savepoints and timeouts (PROTOCOL rules 75, 79).
 
 Leaders, askers and the search for deadlocks are the product's. There is no log: each process leads
-one group, in a new term after a crash. Messages are lost, late and doubled, processes pause.
+one group, in a new term after a crash, and applies its abort records after a moment. Messages are
+lost, late and doubled, processes pause.
 
 Watched: what a transaction takes for locked is so at the leader, for as long as its lock lease
 lasts; a request joins a line once; where all lock in one order (even seeds) nobody gets 40P01;
@@ -52,7 +53,7 @@ CALL_SECONDS = 1.5
 
 
 class LockingProcess:
-    """One epoch of a process; stands for its router, timers, clock and peers."""
+    """One epoch of a process; stands for its router, replicator, timers, clock and peers."""
 
     def __init__(self, world: LockingWorld, node_id: int) -> None:
         self.supervisor = StrictSupervisor()
@@ -60,7 +61,9 @@ class LockingProcess:
         self.paused_until = 0.0
         self.transactions: list[Transaction] = []
         own: Any = self
-        core = SimpleNamespace(term=self.epoch, is_leader=True, is_quiescent=False, may_serve=bool)
+        core = SimpleNamespace(
+            term=self.epoch, previous_term=0, is_leader=True, is_quiescent=False, may_serve=bool
+        )
         self.replicas = {node_id: SimpleNamespace(core=core, is_installing=False)}
         newest, group = NewestTimestamp(), DataGroup(node_id, MemoryEngine())
         self.lock_waits = LockWaits(LockTable(), own, own)
@@ -111,6 +114,11 @@ class LockingProcess:
             ):
                 self.coordinator.send(group_id, r.Touch(names), bool)
         self.later(0.5, self._tick)
+
+    async def propose(self, _group_id: int, _payload: bytes, command: Any) -> int:
+        await self.coordinator.pause(self.world.chance.choice((0.002, 0.002, 0.3)))
+        assert self.leader.group.apply(command, 0) is None
+        return 0
 
     # Messages
 
