@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from nodedb.kv.cold_rows import NEVER_COLD
+from nodedb.kv.leader.host import NewestTimestamp
 from nodedb.kv.requests import request as r
 from nodedb.storage.spill.space import IN_MEMORY
 from nodedb.txn.atomic_commit import chunks
@@ -33,6 +34,7 @@ class Groups:
         stream = streamed_writes.StreamedWrites(self, self.buffer)
         assert now(stream.measure(lambda: None)) == {0, 1}
         stream.route(0)
+        self.newest = NewestTimestamp()
         participants = Participants(self, 7, Level.READ_COMMITTED, self)
         participants.take_long(stream, stream.needed)
         self.commit = TwoPhaseCommit(participants)
