@@ -98,3 +98,5 @@ CORRECTED_EXPRESSIONS: Final = Feature(22, "0.7.0")
 """Stored keys have PostgreSQL's collations of inlined bodies and rows, trigrams and Turkish i."""
 ORDERED_RAISE: Final = Feature(22, "0.7.0")
 """The log refuses a join or a catalog change that was checked before the version was raised."""
+SETTLED_TICKETS: Final = Feature(22, "0.7.0")
+"""Notifications are logged before their commit, whose outcome is found without its sender."""

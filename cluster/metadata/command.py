@@ -70,6 +70,14 @@ class CatalogChangeAt(CatalogChangeWithRows, frozen=True, tag=60):
     prepared_index: int = 0
 
 
+class NotifyingChange(_Strict, frozen=True, tag=62):
+    """A change that, if it takes effect, commits an ``OpenLoggedTicket`` of its epoch."""
+
+    change: CatalogChangeAt
+    ticket: int
+    timestamp: int
+
+
 class AbortChange(_Strict, frozen=True, tag=61):
     """A transaction that has not committed with a catalog change by now never will."""
 
@@ -347,8 +355,24 @@ class OpenTicket(_Strict, frozen=True, tag=1):
     channels: tuple[str, ...] | None
 
 
+class OpenRowsTicket(OpenTicket, frozen=True, tag=4):
+    """The same for a transaction that writes the ticket's number into a slot, beside its rows."""
+
+    vshard: int
+    slot: int
+    open_until: int | None = None
+    """Set in the stored ticket once it is in doubt: the last timestamp its commit may still get."""
+
+
+class OpenLoggedTicket(OpenTicket, frozen=True, tag=5):
+    """The same for a transaction that only an entry of this log can commit."""
+
+    committed_at: int = 0
+    """Set in the stored ticket by its ``NotifyingChange``."""
+
+
 class TicketNotifications(_Strict, frozen=True, tag=2):
-    """The next (channel, payload) pairs of a transaction that has committed."""
+    """The next (channel, payload) pairs. After a plain ``OpenTicket`` they follow the commit."""
 
     ticket: int
     notifications: tuple[tuple[str, str], ...]
@@ -362,7 +386,15 @@ class CloseTicket(_Strict, frozen=True, tag=3):
     timestamp: int
 
 
-TicketStep = OpenTicket | TicketNotifications | CloseTicket
+class DoubtTicket(_Strict, frozen=True, tag=6):
+    """The sender does not know the outcome, and leaves its ``OpenRowsTicket`` to the leader."""
+
+    ticket: int
+    open_until: int
+
+
+AnyOpenTicket = OpenTicket | OpenRowsTicket | OpenLoggedTicket
+TicketStep = AnyOpenTicket | TicketNotifications | CloseTicket | DoubtTicket
 
 
 class Announce(_Strict, frozen=True, tag=39):
@@ -376,6 +408,13 @@ class Announce(_Strict, frozen=True, tag=39):
     serial: int
     steps: tuple[TicketStep, ...]
     backlog: tuple[int, int]
+
+
+class SettleTicket(_Strict, frozen=True, tag=40):
+    """The leader closes a ticket that is in doubt. The ticket's epoch may have ended."""
+
+    epoch: int
+    closing: CloseTicket
 
 
 # Replication slots
@@ -420,6 +459,7 @@ Command = Union[
     CatalogCommand,
     CatalogChangeWithRows,
     CatalogChangeAt,
+    NotifyingChange,
     AbortChange,
     Batch,
     NodeJoin,
@@ -448,6 +488,7 @@ Command = Union[
     BeginEpoch,
     EndEpoch,
     Announce,
+    SettleTicket,
     ChangeSlot,
 ]
 _decoder: Final[msgspec.msgpack.Decoder[Command]] = msgspec.msgpack.Decoder(Command)

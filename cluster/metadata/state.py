@@ -50,12 +50,14 @@ from cluster.metadata.command import (
     NodeJoin,
     NodeLeave,
     NodeUpdate,
+    NotifyingChange,
     PromoteToActive,
     ReassignVshards,
     Recommission,
     RemoveMember,
     SetGroups,
     Setting,
+    SettleTicket,
     StartDecommission,
     TimestampWindow,
     WantVshards,
@@ -103,6 +105,8 @@ class ClusterState(ClusterData):
                 return _raise_window(self, command)
             case CatalogCommand():
                 return _change_catalog(self, command, index)
+            case NotifyingChange():
+                return _change_catalog(self, command.change, index)
             case AbortChange():
                 return _abort_change(self, command, index)
             case NodeJoin():
@@ -155,6 +159,8 @@ class ClusterState(ClusterData):
                 return epochs.end(self, command, index)
             case Announce():
                 return epochs.require_live(self, command.epoch)
+            case SettleTicket():
+                return APPLIED
             case ChangeSlot():
                 return slots.change(self, command, index)
             case Batch():

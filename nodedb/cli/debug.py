@@ -213,6 +213,7 @@ def _command(payload: bytes) -> str:
     from cluster.metadata.command import (  # noqa: PLC0415
         Batch,
         CatalogCommand,
+        NotifyingChange,
         decode_command,
         flatten,
     )
@@ -221,7 +222,8 @@ def _command(payload: bytes) -> str:
     command = decode_command(payload)
     members = list(flatten(command)) if isinstance(command, Batch) else [command]
     texts = []
-    for member in members:
+    for each in members:
+        member = each.change if isinstance(each, NotifyingChange) else each
         if isinstance(member, CatalogCommand):
             change = decode_change(member.payload)
             statements = ", ".join(change.statements) or "no statement"

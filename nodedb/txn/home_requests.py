@@ -16,6 +16,8 @@ voids the rest of the procedure by removing it (PROTOCOL rule 164).
 
 Each request overwrites an earlier one's record, so a gateway has as many keys in a vshard as it has
 had requests there at once. ``SlotSweep`` deletes those of epochs that ended long ago.
+
+The upper half of the slot numbers belongs to tickets (``nodedb.txn.ticket_slots``).
 """
 
 from __future__ import annotations
@@ -42,6 +44,8 @@ from nodedb.txn.rows.routed_locker import RoutedLocker
 from sql.errors import SqlError
 
 if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
     from nodedb.kv.group import DataGroup
     from nodedb.txn.liveness.process import Liveness
     from nodedb.txn.manager import TransactionManager
@@ -84,6 +88,8 @@ class HomeRequests:
         self._slot_counts: Counter[int] = Counter()
         self._free_slots: defaultdict[int, list[int]] = defaultdict(list)
         """Both by vshard."""
+        self.on_committed: Callable[[], Awaitable[None]] | None = None
+        """Awaited when ``settle`` has found a commit. After an SqlError both are repeated."""
 
     # The gateway
 
@@ -110,6 +116,8 @@ class HomeRequests:
         while True:
             try:
                 answer = await self._read_or_void(request, since, process_id)
+                if answer and self.on_committed is not None:
+                    await self.on_committed()
             except (SqlError, StorageError) as error:
                 if manager.clock.monotonic() > deadline:
                     raise outcome_unknown() from error
@@ -226,9 +234,16 @@ class SlotSweep:
 
     An epoch must have been over in the round before too. By then every upstream that has a lease
     knows of its end, and does not take a deleted slot for an unused one (PROTOCOL rule 97).
+    ``is_needed(epoch)`` tells whether an epoch has a ticket whose slot has yet to be read.
     """
 
-    def __init__(self, manager: TransactionManager, liveness: Liveness) -> None:
+    def __init__(
+        self,
+        manager: TransactionManager,
+        liveness: Liveness,
+        is_needed: Callable[[int], bool] = lambda _epoch: False,
+    ) -> None:
+        self._is_needed = is_needed
         self._manager = manager
         self._liveness = liveness
         self._ended: set[int] = set()
@@ -255,7 +270,8 @@ class SlotSweep:
             _, vshard, epoch, _ = _KEY.unpack(key)
             if len(value) > HEADER_BYTES and self._liveness.has_ended(epoch):
                 self._ended.add(epoch)
-                if epoch in ended_before and HEADER.unpack_from(value)[0] < oldest:
+                is_old = epoch in ended_before and HEADER.unpack_from(value)[0] < oldest
+                if is_old and not self._is_needed(epoch):
                     due.append((key, vshard, value[HEADER_BYTES:]))
         return due
 

@@ -552,6 +552,8 @@ class TransactionManager:
             for _ in stamp_rows(transaction):
                 await self.give_way()
             self._record_id(transaction)
+        if transaction.ticket is not None:
+            transaction.ticket.write_slot(transaction)
         if transaction.record is not None:
             for _ in self._attach_record(transaction):
                 await self.give_way()
@@ -663,6 +665,8 @@ class TransactionManager:
                 None,
             )
             if participants is not None and participants.open_until:
+                if transaction.ticket is not None:
+                    transaction.ticket.open_until = participants.open_until
                 self._commits.keep_table_locks(transaction, participants.open_until)
         self._end(transaction)
 

@@ -4,7 +4,7 @@ Its writes are in its ``buffer`` (``nodedb.txn.buffer.write_buffer``). Code that
 writes takes that, and not the transaction.
 """
 
-from typing import TYPE_CHECKING, Any, Final, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, Protocol
 from weakref import WeakSet
 
 from nodedb.runtime.memory import UNLIMITED, NodeMemory
@@ -40,6 +40,19 @@ class UndoMark(NamedTuple):
     cleared: int
     checks: "tuple[WaitingKeys, WaitingKeys] | None" = None
     """What waited to be checked there, None for nothing."""
+
+
+class Ticket(Protocol):
+    """What lets others find out whether a transaction with notifications has committed."""
+
+    open_until: int
+    """Set if the outcome is unknown: the last timestamp that the commit may still get."""
+
+    def write_slot(self, transaction: "Transaction") -> None:
+        """Add a record of the ticket to the writes, if there are any."""
+
+    def logged_number(self) -> int:
+        """Return its number if the transaction's catalog change has to name it, or else 0."""
 
 
 class Transaction:
@@ -92,6 +105,7 @@ class Transaction:
         "snapshot",
         "stamps_rows",
         "stamps_serials",
+        "ticket",
         "unique_checks",
         "waiting",
     )
@@ -130,6 +144,7 @@ class Transaction:
         """What it has read, written and called, for the statistics views."""
         self.record: ChangeRecord | None = None
         """What its commit tells replication slots (``nodedb.txn.commit.recording``)."""
+        self.ticket: Ticket | None = None
         self.is_unrecorded = False
         """Its commit began while no slot asked for a record."""
         self.participants: Participants | None = None

@@ -103,21 +103,21 @@ def test_a_row_with_another_key_is_not_skipped_after_a_move(clients: list[Client
 def test_a_process_dies_just_after_its_commit(
     cluster: ClusterProcess, clients: list[Client]
 ) -> None:
-    """Its listeners lose their connections, and the storage that it has dropped goes."""
+    """Its listeners hear the commit, and the storage that it has dropped goes."""
     a, b, c = clients
     stored = "SELECT sum(keys) FROM [SHOW RANGES]"
     c(ROWS.format("kept") + "; CREATE INDEX ON kept ((-id)); LISTEN other")
     c("CREATE TABLE dropped AS SELECT generate_series(1, 5000)")
     wait_for(lambda: c(stored) >= 5000, SECONDS, "the rows")
-    b("LISTEN news")
+    listener = b.node.connect()
+    listener.execute("LISTEN news")
     a("BEGIN; DROP TABLE dropped; NOTIFY news")
     delay(cluster, a, c, 0.5)
     a.begins("COMMIT")
     wait_for(lambda: not c("SELECT 1 FROM pg_class WHERE relname = 'dropped'"), SECONDS, "commit")
     a.node.kill()
     a.node.start()
-    with pytest.raises(errors.AdminShutdown, match="notifications"):
-        wait_for(lambda: b("SELECT false"), SECONDS, "end of the listener")
+    assert [each.channel for each in listener.notifies(timeout=SECONDS, stop_after=1)] == ["news"]
     wait_for(lambda: c(stored) < 1000, 2 * SECONDS, "the storage's end")
     assert c("SELECT count(*) FROM kept") == c("SELECT id FROM kept WHERE -id = -30") == 30
 

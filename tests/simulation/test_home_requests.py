@@ -52,8 +52,8 @@ class RequestScene(MoveScene):
         rows = self.source.router.local.leaders[2].group.rows
         return len(rows.get(self.request.key) or b"") > HEADER_BYTES
 
-    def sweep(self):
-        sweep = SlotSweep(self.source.manager, self.source.liveness)
+    def sweep(self, *, has_open_ticket=False):
+        sweep = SlotSweep(self.source.manager, self.source.liveness, lambda _: has_open_ticket)
         for _ in range(2):
             self.write(self.source, X)
             self.do(sweep.run_round())
@@ -99,6 +99,7 @@ def the_slots_of_a_live_gateway_are_kept(world):
 def a_swept_slot_is_not_taken_for_an_unused_one(world):
     assert world.execute()
     world.end_gateways_epoch()
+    world.sweep(has_open_ticket=True)
     assert world.has_slot()
     world.sweep()
     assert not world.has_slot()

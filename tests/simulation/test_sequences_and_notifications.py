@@ -12,7 +12,8 @@ import pytest
 
 from nodedb.kv.metadata.notification_order import NotificationOrder
 from nodedb.runtime.waiter import Interrupts, Runner
-from nodedb.server.member.transactions.notify_log import EARLY_BYTES_MAX, TICK_SECONDS, NotifyLog
+from nodedb.server.member.transactions.logged_news import EARLY_BYTES_MAX
+from nodedb.server.member.transactions.notify_log import TICK_SECONDS, NotifyLog
 from nodedb.server.member.transactions.sequence_calls import SequenceCalls
 from nodedb.txn.participants import Level
 from nodedb.txn.sequences.sequences import Sequences

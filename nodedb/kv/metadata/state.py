@@ -23,7 +23,9 @@ from cluster.metadata.command import (
     CatalogChangeWithRows,
     CatalogCommand,
     Command,
+    NotifyingChange,
     Setting,
+    SettleTicket,
     decode_command,
 )
 from cluster.metadata.outcome import APPLIED, Applied, CommandRefused, Outcome
@@ -199,6 +201,9 @@ class MetadataState:
         if len(self._outcomes) > OUTCOMES_MAX:
             self._outcomes.popitem(last=False)
         if isinstance(outcome, Applied):
+            if isinstance(value, NotifyingChange):
+                self.notifications.note_change(value)
+                value = value.change
             rows_at = value.commit_timestamp if isinstance(value, CatalogChangeWithRows) else 0
             awaited = value.transaction_id if type(value) is CatalogCommand else 0
             for payload in outcome.payloads:
@@ -207,6 +212,8 @@ class MetadataState:
                 self.changed.note_rows(*map(int, value.value.split()))
             if isinstance(value, Announce):
                 self.notifications.apply(value)
+            elif isinstance(value, SettleTicket):
+                self.notifications.settle(value)
         if self.cluster.epochs_version == index:
             self.notifications.follow_epochs(self.cluster.live_epochs)
         self._follow_slots()

@@ -598,10 +598,10 @@ class TransactionBlock:
                     await self._manager.timestamps.ready(self._interrupts)
                 if transaction.epoch != self._manager.epoch:
                     self._follow_epoch(transaction)
-                for each in attached:
-                    await each.foretell(transaction)
                 if has_rows or change or (attached and any(each.has_effects for each in attached)):
                     self.may_have_committed = True
+                for each in attached:  # For a transaction that only notifies, this is the commit.
+                    await each.foretell(transaction)
                 index = await self._manager.commit(transaction, change)
             except BaseException as error:
                 for each in attached:

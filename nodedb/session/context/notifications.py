@@ -106,14 +106,17 @@ class ChannelUser(Protocol):
 class CommitNews(Protocol):
     """A transaction's notifications, for all processes."""
 
+    def attach_to(self, transaction: Transaction) -> None:
+        """Have the commit leave a trace, by which others can find out its outcome."""
+
     async def foretell(self, transaction: Transaction) -> None:
-        """Say that they may come, before the commit. Raises 40001, 57P03."""
+        """Say that they may come, before the commit. Raises 40001, 40003, 57P03."""
 
     async def tell(self, timestamp: int) -> None:
         """Have them delivered in the order of the commit's timestamp, which is 0 without one."""
 
     def call_off(self, *, may_have_committed: bool) -> None:
-        """Say that they will not come."""
+        """Say that the commit has failed, or that its outcome is unknown."""
 
 
 class Announcer(Protocol):
@@ -129,6 +132,9 @@ class Announcer(Protocol):
 
     async def hear_recent(self) -> None:
         """Do the same, but only briefly, and without waiting for other commits. Never raises."""
+
+    async def note_returned(self) -> None:
+        """Count all commits under way as returned: one is answered for its lost sender. 57P03."""
 
     async def measure_backlogs(self) -> None:
         """Bring ``backlog_elsewhere`` up to date. Raises 40001, 57P03."""
@@ -161,18 +167,24 @@ class CommitAnnouncement(Attachment):
     def __init__(self, news: CommitNews, hear: Callable[[], Awaitable[None]] | None) -> None:
         """``hear`` delivers the commit's own notifications, if the session listens to them."""
         self._news, self._hear = news, hear
+        self._transaction: Transaction | None = None
+
+    async def write_records(self, transaction: Transaction) -> None:
+        """Have the commit leave a trace."""
+        self._transaction = transaction
+        self._news.attach_to(transaction)
 
     async def foretell(self, transaction: Transaction) -> None:
         """Say that notifications may come."""
-        self._transaction = transaction
         await self._news.foretell(transaction)
 
     def call_off(self, error: BaseException) -> None:
-        """Say that they will not come."""
+        """Say that the commit has failed, or that its outcome is unknown."""
         self._news.call_off(may_have_committed=isinstance(error, StatementCompletionUnknown))
 
     async def after_commit(self) -> None:
         """Have them delivered."""
+        assert self._transaction is not None
         await self._news.tell(self._transaction.commit_timestamp)
         if self._hear is not None:
             with contextlib.suppress(SqlError):  # The commit stands, and they arrive later.

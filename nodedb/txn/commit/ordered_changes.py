@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogChangeAt, ForgetDecisions
+from cluster.metadata.command import CatalogChangeAt, ForgetDecisions, NotifyingChange
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.txn.global_locks.ddl_requests import propose_by_leader
 from nodedb.txn.global_locks.message import CATALOG_COMMIT, COMMIT_MODE
@@ -120,7 +120,9 @@ class OrderedChanges:
                 command = replace(draft, payload=payload, node_id=node_id, base_index=base_index)
                 if draft.transaction_id:
                     command = replace(command, commit_timestamp=fresh)
-                if index := await self._propose(command):
+                ticket = transaction.ticket.logged_number() if transaction.ticket else 0
+                entry = NotifyingChange(command, ticket, fresh) if ticket else command
+                if index := await self._propose(entry):
                     transaction.commit_timestamp = fresh
                     return index, command.commit_timestamp
                 if self._cluster().catalog_order.index == base_index:
@@ -140,10 +142,11 @@ class OrderedChanges:
             await self._coordinator.pause(DECISION_SECONDS / TIMESTAMPS_MAX)
         raise LeaderChanged
 
-    async def _propose(self, command: CatalogChangeAt) -> int:
+    async def _propose(self, entry: CatalogChangeAt | NotifyingChange) -> int:
         """Return the index at which a command took effect, 0 if it never will."""
         liveness, is_ordered = self._liveness, True
-        proposed = started(propose_by_leader(liveness, command))
+        command = entry.change if isinstance(entry, NotifyingChange) else entry
+        proposed = started(propose_by_leader(liveness, entry))
 
         def stop_waiting() -> None:
             proposed.set_error(_outcome_unknown())

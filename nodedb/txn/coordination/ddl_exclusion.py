@@ -6,7 +6,7 @@ from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING
 
 from cluster.ids import METADATA_GROUP
-from cluster.metadata.command import CatalogCommand
+from cluster.metadata.command import CatalogCommand, NotifyingChange
 from nodedb.kv.locks.table import ACCESS_SHARE
 from nodedb.txn.global_locks.message import CATALOG_COMMIT
 
@@ -48,7 +48,7 @@ class StandaloneDdlExclusion(DdlExclusion):
         del transaction
         manager = self._manager
         in_flight = manager.replicator.in_flight(METADATA_GROUP)
-        if any(isinstance(value, CatalogCommand) for value in in_flight):
+        if any(isinstance(value, (CatalogCommand, NotifyingChange)) for value in in_flight):
             return None
         return manager.timestamps.sample() or (0 if manager.timestamps.is_disk_full else None)
 

@@ -35,7 +35,7 @@ from cluster.follower_read import (
 )
 from cluster.follower_read.message import decode_message, encode_message
 from cluster.ids import FIRST_DATA_GROUP, METADATA_GROUP
-from cluster.metadata.command import Batch, CatalogCommand
+from cluster.metadata.command import Batch, CatalogCommand, NotifyingChange
 from cluster.metadata.oracle import physical_ms
 from cluster.transport.methods import CLOSED_TIMESTAMPS
 from nodedb.kv.group import DataGroup
@@ -328,5 +328,7 @@ class FollowerReads:
                 yield from leader.local.bounds()
         elif self.router.decisions.is_changing:
             yield 0  # Rows may get their timestamp before the deciding entry is proposed.
-        elif any(isinstance(command, (CatalogCommand, Batch)) for command in in_flight):
+        elif any(
+            isinstance(command, (CatalogCommand, NotifyingChange, Batch)) for command in in_flight
+        ):
             yield 0  # A catalog change has its timestamp. It ends soon, so close nothing.

@@ -6,6 +6,9 @@ the log has closed the noted tickets (PROTOCOL rule 179).
 
 The list is only in memory. A new leader does not know what its predecessor has noted, so it begins
 with all tickets that are open. A ticket is logged before it is noted, so none is missing.
+
+A gateway that answers a commit for its lost upstream does not know the ticket, and has all open
+tickets noted.
 """
 
 from __future__ import annotations
@@ -39,18 +42,25 @@ class AnsweredTickets:
         self._names = self._order.open_tickets()
 
     async def note(self, _node_id: int, epoch: int, payload: bytes) -> bytes:
-        """Answer a sender's call, which has the numbers of its tickets."""
+        """Answer a sender's call, which has the numbers of its tickets. No payload notes all."""
+        if not payload:
+            self._names = self._order.open_tickets()
+            return b""
         noted = {(epoch, number) for number in _numbers.decode(payload)}
         self._names = (self._names | noted) & self._order.open_tickets()
         return b""
 
     def closed(self) -> Waiter[None]:
         """Return a waiter that is done when the tickets that are listed now have closed."""
-        waiter: Waiter[None] = Waiter()
         self._names = self._names & self._order.open_tickets()
-        if self._names:
+        return self.closing_of(self._names)
+
+    def closing_of(self, names: _Names) -> Waiter[None]:
+        """Return a waiter that is done when some open tickets have closed, in any process."""
+        waiter: Waiter[None] = Waiter()
+        if names:
             self._waiting = [each for each in self._waiting if not each[1].done]
-            self._waiting.append((self._names, waiter))
+            self._waiting.append((names, waiter))
         else:
             waiter.set_result(None)
         return waiter

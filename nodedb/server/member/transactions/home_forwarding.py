@@ -44,6 +44,7 @@ def forward_to_homes(
     """Let this process be a gateway and an upstream. Call this before the member starts."""
     manager, liveness = sessions.transactions, member.liveness
     requests = HomeRequests(manager, liveness)
+    requests.on_committed = partial(_note_returned, sessions)
     homes = HomeLeaders(
         sessions.node_id, sessions.metadata, _Members(member), requests, sessions.clock
     )
@@ -53,7 +54,7 @@ def forward_to_homes(
     watch = GatewayWatch(sessions, executed, member)
     executed.on_count.append(lambda _count: watch.start())
     member.transport.on_stream(EXECUTE_AT_HOME, executed.serve)
-    sweep = SlotSweep(manager, liveness)
+    sweep = SlotSweep(manager, liveness, sessions.metadata.notifications.has_tickets_of)
     sweeping = SupervisedTask(
         sessions.timers,
         "slots of requests",
@@ -63,6 +64,12 @@ def forward_to_homes(
     )
     liveness.when_started(partial(member.tasks.adopt, sweeping))
     return executed
+
+
+async def _note_returned(sessions: SessionManager) -> None:
+    """Have listeners wait for a commit that is answered from its record (PROTOCOL rule 179)."""
+    if (announcer := sessions.notifications.announcer) is not None:
+        await announcer.note_returned()
 
 
 class _Members:

@@ -23,10 +23,13 @@ from cluster.transport.methods import NOTIFY_ANSWERED, NOTIFY_LOG
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.txn.liveness.calls import RETRY_SECONDS, in_background
+from nodedb.txn.ticket_slots import TicketSlots
 from sql.errors import DiskFull, SqlError
 
 if TYPE_CHECKING:
-    from cluster.metadata.command import OpenTicket, TicketNotifications, TicketStep
+    from collections.abc import Iterable
+
+    from cluster.metadata.command import OpenTicket, TicketStep
     from nodedb.runtime.timers import Timer
     from nodedb.session.context.notifications import NotificationHub
     from nodedb.txn.liveness.process import Liveness
@@ -49,6 +52,7 @@ class TicketWriter:
     ) -> None:
         self.epoch = epoch
         self.tickets = count(1)
+        self.slots = TicketSlots(epoch)
         self._liveness = liveness
         self._transactions = transactions
         self._timers = transactions.timers
@@ -78,10 +82,11 @@ class TicketWriter:
         return self.write(step, byte_count)
 
     def close_early(
-        self, notifications: TicketNotifications, byte_count: int, closing: CloseTicket
+        self, unlogged: Iterable[tuple[TicketStep, int]], closing: CloseTicket
     ) -> Waiter[None]:
         """Log a commit's last steps. The waiter is done when the leader has noted the ticket."""
-        self._enqueue(notifications, byte_count)
+        for step, byte_count in unlogged:
+            self._enqueue(step, byte_count)
         told = self._enqueue(closing, ITEM_BYTES)
         self._closing.add(closing.ticket)
         if not self._unnoted:
@@ -101,7 +106,7 @@ class TicketWriter:
             self.start()
 
     async def finish(self) -> None:
-        """Wait for the steps of answered commits: the epoch's end would end their listeners."""
+        """Wait for the steps of answered commits: the epoch's end may end their listeners."""
         manager = self._transactions
         deadline = manager.clock.monotonic() + FINISH_SECONDS
         while self._closing and manager.clock.monotonic() < deadline:
@@ -144,7 +149,10 @@ class TicketWriter:
         began = self._transactions.clock.monotonic()
         is_logged = await self._send(msgspec.msgpack.encode(entry), waiters)
         self._entry_seconds = self._transactions.clock.monotonic() - began
-        self._closing -= {step.ticket for step in steps if isinstance(step, CloseTicket)}
+        for step in steps:
+            if isinstance(step, CloseTicket):
+                self._closing.discard(step.ticket)
+                self.slots.free(step.ticket)
         self._is_running = False
         if self._queue:
             self.start()

@@ -19,6 +19,8 @@ from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import ROOT, until
 
 SECONDS = 20
+WRITING, LOCKING = "UPDATE t SET v = v + 1", "SELECT FROM t FOR UPDATE"
+"""Only its sender can close the ticket of a transaction that has merely locked rows."""
 
 
 async def nothing(*_arguments) -> bytes:
@@ -53,13 +55,19 @@ async def listening(node):
         yield listener, heard
 
 
+async def notify(sender, statement: str) -> None:
+    async with sender.session() as session:
+        await session.execute("SET nodedb.forwarding = off")
+        await session.execute(f"{statement}; NOTIFY news, 'returned'")
+
+
 async def heard_by(cluster, request: str, *, before: str = "SELECT", meanwhile=nothing):
     """Return what a request brings, which is sent when the commit has returned."""
     _, here, sender = await roles(cluster)
     async with listening(here) as (listener, heard):
         await listener.execute(before)
         with planted("held"):
-            await sender.query("NOTIFY news, 'returned'")
+            await notify(sender, WRITING)
             await meanwhile()
             answered = asyncio.create_task(listener.execute(request))
             await asyncio.sleep(0.3)
@@ -101,7 +109,7 @@ async def heard_after(cluster, end_sender):
     here, _, sender = await roles(cluster)
     async with listening(here) as (listener, heard):
         with planted("held"):
-            await sender.query("NOTIFY news, 'returned'")
+            await notify(sender, LOCKING)
             await end_sender(sender)
         await until(lambda: heard or listener.is_closed(), SECONDS, "outcome")
         outcome = heard + ["disconnected"] * listener.is_closed()

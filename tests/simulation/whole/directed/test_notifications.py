@@ -3,6 +3,8 @@
 import asyncio
 import contextlib
 
+from cluster.ids import VSHARD_COUNT
+from nodedb.kv.keys import vshard_of
 from tests.simulation.whole.directed.clients import cut_off, outcome, roles, with_table
 from tests.simulation.whole.sharing import simulated
 from tests.simulation.whole.world import until
@@ -78,3 +80,27 @@ async def test_a_sender_that_is_cut_off_fails_and_is_never_heard(cluster):
         await session.execute("NOTIFY news, 'after'")
         await until(lambda: "after" in heard, SECONDS, "notification")
         assert heard == ["before", "after"]
+
+
+@simulated(with_table)
+async def test_a_replication_slot_does_not_take_the_record_of_a_ticket_for_a_row(cluster):
+    """The record's key has its vshard where a table's key has an index: 0 chunks, and 1 rows."""
+    keys = [((1 << 63) + number).to_bytes(8, "big") for number in range(4 * VSHARD_COUNT)]
+    vshards = [vshard_of(key) for key in keys]
+    async with cluster.nodes[0].session() as session:
+        await session.execute(
+            "CREATE TABLE spread (id bigint PRIMARY KEY, v int) WITH (distribution = 'hash')"
+        )
+        await session.execute("SELECT pg_create_logical_replication_slot('s', 'test_decoding')")
+        for vshard in (0, 1):
+            key = vshards.index(vshard)
+            assert await session.fetchval(f"SHOW ROUTING FOR TABLE spread KEY ({key})") == vshard
+            await session.execute(f"INSERT INTO spread VALUES ({key}, 0); NOTIFY news")
+            for _ in range(3):
+                await session.execute(f"UPDATE spread SET v = v + 1 WHERE id = {key}; NOTIFY news")
+        changes = await session.fetch(
+            "SELECT data FROM pg_logical_slot_get_changes('s', NULL, NULL)"
+        )
+        await session.execute("SELECT pg_drop_replication_slot('s')")
+    rows = [text.split(": ")[1] for (text,) in changes if not text.startswith(("BEGIN", "COMMIT"))]
+    assert rows == ["INSERT", "UPDATE", "UPDATE", "UPDATE"] * 2

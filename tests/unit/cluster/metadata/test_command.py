@@ -22,6 +22,7 @@ from cluster.metadata.command import (
     ClusterVersionBump,
     Command,
     CreateHome,
+    DoubtTicket,
     EndEpoch,
     FinishDecommission,
     ForgetDecisions,
@@ -32,6 +33,9 @@ from cluster.metadata.command import (
     NodeJoin,
     NodeLeave,
     NodeUpdate,
+    NotifyingChange,
+    OpenLoggedTicket,
+    OpenRowsTicket,
     OpenTicket,
     PromoteToActive,
     ReassignVshards,
@@ -40,6 +44,7 @@ from cluster.metadata.command import (
     ReplicationSlot,
     SetGroups,
     Setting,
+    SettleTicket,
     StartDecommission,
     TicketNotifications,
     TimestampWindow,
@@ -120,6 +125,24 @@ GOLDEN: list[tuple[Command, str]] = [
         "029527090293950101050791a1639302019192a163a170940301a9636f6d6d697474656408920304",
     ),
     (CatalogChangeAt(b"x", 1, 2, 3, 4, 5, 6), "02983cc40178010203040506"),
+    (
+        NotifyingChange(CatalogChangeAt(b"x", 1, 2, 3, 4, 5, 6), 7, 8),
+        "02943e983cc401780102030405060708",
+    ),
+    (SettleTicket(9, CloseTicket(1, "aborted", 0)), "02932809940301a761626f7274656400"),
+    (
+        Announce(
+            9,
+            3,
+            (
+                OpenRowsTicket(1, 5, 7, None, 2, 3),
+                OpenLoggedTicket(2, 5, 7, None),
+                DoubtTicket(1, 8),
+            ),
+            (0, 0),
+        ),
+        "0295270903939804010507c00203c09605020507c00093060108920000",
+    ),
     (AbortChange(7), "02923d07"),
     (CreateHome(9, 3, 7), "029464090307"),
     (ChangeOver(1, 22), "0293650116"),
@@ -140,7 +163,7 @@ def test_every_command_has_golden_bytes_and_a_tag_of_its_own() -> None:
     classes = Command.__args__  # type: ignore[attr-defined]
     assert {type(command) for command, _ in GOLDEN} == set(classes)
     tags = [cls.__struct_config__.tag for cls in classes]
-    assert sorted(tags) == [*range(1, 18), *range(22, 32), 39, 60, 61, 90, 100, 101], (
+    assert sorted(tags) == [*range(1, 18), *range(22, 32), 39, 40, 60, 61, 62, 90, 100, 101], (
         "18 to 21 are retired"
     )
 

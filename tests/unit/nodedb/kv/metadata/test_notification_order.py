@@ -4,7 +4,18 @@ import random
 
 import pytest
 
-from cluster.metadata.command import Announce, CloseTicket, OpenTicket, TicketNotifications
+from cluster.metadata.command import (
+    Announce,
+    CatalogChangeAt,
+    CloseTicket,
+    DoubtTicket,
+    NotifyingChange,
+    OpenLoggedTicket,
+    OpenRowsTicket,
+    OpenTicket,
+    SettleTicket,
+    TicketNotifications,
+)
 from nodedb.kv.metadata.notification_order import Lost, NotificationOrder, Released
 
 
@@ -101,3 +112,67 @@ def test_a_snapshot_loses_all_channels_only_if_it_skips_notifications() -> None:
     behind.order.restore(ahead.order.encode())
     behind.order.apply(entry(1, 3, *commit(1, 5)))
     assert behind.outcomes == [Lost(None, None)]
+
+
+ROWS, LOGGED = OpenRowsTicket(1, 1, 7, ("c",), 3, 4), OpenLoggedTicket(1, 1, 7, ("c",))
+NEWS = TicketNotifications(1, (("c", "open"),))
+HEARD, BEHIND = Released(1, 7, [("c", "open")]), Released(1, 7, [("c", "5")])
+
+
+def held_up_by(opened: OpenTicket) -> Replica:
+    """Return a replica in which a commit at 5 waits for a ticket of epoch 1."""
+    replica = Replica()
+    replica.order.apply(entry(1, 1, opened, NEWS))
+    replica.order.apply(entry(2, 1, opening(1)))
+    replica.order.apply(entry(2, 2, *commit(1, 5)))
+    return replica
+
+
+@pytest.mark.parametrize("is_fenced", [True, False])
+@pytest.mark.parametrize(
+    ("closing", "outcomes"),
+    [
+        (CloseTicket(1, "committed", 4), [HEARD, BEHIND]),
+        (CloseTicket(1, "committed", 6), [BEHIND, HEARD]),
+        (CloseTicket(1, "aborted", 0), [BEHIND]),
+        (CloseTicket(1, "unknown", 0), [Lost(1, ("c",)), BEHIND]),
+    ],
+)
+def test_a_ticket_in_doubt_stays_open_until_it_is_first_settled(
+    closing: CloseTicket, outcomes: list[object], is_fenced: bool
+) -> None:
+    replica = held_up_by(ROWS)
+    assert replica.order.in_doubt() == {}
+    if is_fenced:
+        replica.order.follow_epochs({2})
+    else:
+        replica.order.apply(entry(1, 2, DoubtTicket(1, 9)))
+    for order in (replica.order, Replica(replica.order.encode()).order):
+        assert order.in_doubt()[1, 1].open_until == (0 if is_fenced else 9)
+        assert order.has_tickets_of(1)
+    assert replica.outcomes == []
+    for each in (closing, CloseTicket(1, "committed", 3), CloseTicket(1, "unknown", 0)):
+        replica.order.settle(SettleTicket(1, each))
+    assert replica.outcomes == outcomes
+    assert not replica.order.has_tickets_of(1)
+
+
+@pytest.mark.parametrize(("ticket", "outcomes"), [(1, [HEARD, BEHIND]), (2, [BEHIND])])
+def test_a_catalog_change_commits_only_its_own_ticket(ticket: int, outcomes: list[object]) -> None:
+    replica = held_up_by(LOGGED)
+    replica.order.note_change(NotifyingChange(CatalogChangeAt(b"", 1), ticket, 4))
+    assert replica.outcomes == []
+    replica.order.follow_epochs({2})
+    assert replica.outcomes == outcomes
+
+
+@pytest.mark.parametrize(("outcome", "told"), [("committed", [Lost(1, ("c",))]), ("aborted", [])])
+def test_a_replica_that_has_started_after_the_notifications_knows_that_it_lacks_them(
+    outcome: str, told: list[object]
+) -> None:
+    ahead = held_up_by(ROWS)
+    started = Replica(ahead.order.encode())
+    assert ahead.order.incomplete_tickets() == set()
+    assert started.order.incomplete_tickets() == {(1, 1)}
+    started.order.apply(entry(1, 2, CloseTicket(1, outcome, 4)))
+    assert started.outcomes == told
