@@ -100,3 +100,5 @@ RECOVERED_BLOCKS: Final = Feature(22, "0.7.0")
 """A new leader restores the row locks of the last one, and a gateway runs a lost block again."""
 ORDERED_RAISE: Final = Feature(22, "0.7.0")
 """The log refuses a join or a catalog change that was checked before the version was raised."""
+SETTLED_TICKETS: Final = Feature(22, "0.7.0")
+"""Notifications are logged before their commit, whose outcome is found without its sender."""
