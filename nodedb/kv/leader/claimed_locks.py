@@ -17,6 +17,7 @@ from __future__ import annotations
 from operator import attrgetter
 from typing import TYPE_CHECKING
 
+from nodedb.kv.lock_parcels import KeyDepartures
 from nodedb.runtime.waiter import Waiter
 
 if TYPE_CHECKING:
@@ -95,6 +96,8 @@ def _restore(holders: Holders, claim: LockClaim) -> None:
         return
     holder.epoch, holder.vshards = claim.epoch, set(claim.vshards)
     holder.numbers = dict.fromkeys(claim.modes.items(), claim.number)
+    if claim.has_left_keys:
+        holder.departures = KeyDepartures([], is_partial=True)
     if claim.is_orphaned:
         holder.former_lease = claim.lock_lease
     else:

@@ -259,6 +259,8 @@ class Commits:
         elif not timestamp:
             # A prepare that is still on its way must find that it is too late.
             self._records.note_refused(transaction_id)
+            self._state.withdraw(transaction_id, term)
+            return r.Ended(0)
         self._state.end(transaction_id, term)
         await self._until_applied(transaction_id)
         return r.Ended(timestamp)

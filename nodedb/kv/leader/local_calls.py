@@ -87,6 +87,6 @@ class LocalCalls:
         pending = Pending(transaction_id, timestamp - 1, keys, None, self._now(), is_numbered=True)
         self._pending.add(pending)
 
-    def remove_pending(self, transaction_id: int, term: int) -> None:
-        """Release a transaction's pending writes and locks: its entry is applied or lost."""
-        self._state.end(transaction_id, term)
+    def remove_pending(self, transaction_id: int, term: int, *, has_failed: bool = False) -> None:
+        """Release a transaction's pending writes, and its locks too if its entry is applied."""
+        (self._state.withdraw if has_failed else self._state.end)(transaction_id, term)

@@ -118,11 +118,12 @@ def _free_ended(state: LeaderState) -> None:
     # Waiters go first, or each would be granted the lock that the previous one releases.
     for holder in sorted(state.holders, key=lambda each: each.waiting is None):
         name = holder.started
-        if name not in records.intents and (
-            records.outcome(name) is not None
-            or name in state.fences.standing
-            or (holder.epoch and state.has_ended(holder.epoch))
-        ):
+        if name in records.intents:
+            continue
+        outcome, has_ended = records.outcome(name), holder.epoch and state.has_ended(holder.epoch)
+        if outcome == 0 and holder.epoch and not has_ended and name not in records.decisions:
+            state.holders.revoke(holder)  # Its refusal is only in memory (rule 204).
+        elif outcome is not None or name in state.fences.standing or has_ended:
             state.holders.free(name)
 
 

@@ -188,11 +188,11 @@ class LeaderState:
             self.is_handing_over = self.is_sealed = False
         is_adopted = self.adopt_locks()
         prepared = [self._restored(intent) for intent in self.records.intents.values()]
-        self.claimed.restore(self.holders, term)
         if not is_adopted:
             self.holders.left_keys.doubt(self.group.last_timestamp)
             for holder in self.holders:  # They have reported their left keys to the last leader.
                 holder.departures = KeyDepartures([], is_partial=True)
+        self.claimed.restore(self.holders, term)
         # Waiting requests resume inside this call, so the new state must be complete.
         self.pending.replace(prepared)
         before.end()
@@ -323,13 +323,15 @@ class LeaderState:
         return Refusal(_REASONS[type(error)], detail=error.detail or error.message)
 
     def withdraw(self, transaction_id: int, term: int) -> None:
-        """End the pending writes and the lock lease of a transaction whose entry was refused.
+        """End the pending writes and the lock lease of a transaction that fails without an entry.
 
         Its locks stay until it releases them: if this answer is lost, it may claim them (rule 204).
         """
-        if self.term == term:
-            if (holder := self.holders.get(transaction_id)) is not None:
-                self.holders.revoke(holder)
+        holder = self.holders.get(transaction_id)
+        if holder is None or not holder.epoch:
+            self.end(transaction_id, term)
+        elif self.term == term:
+            self.holders.revoke(holder)
             self.pending.remove(transaction_id)
 
     async def propose_settled(self, command: TransactionCommand | ClearStorage, term: int) -> bool:

@@ -118,7 +118,9 @@ class LockClaim(msgspec.Struct, frozen=True, gc=False, array_like=True):
     number: int = 0
     """That of its newest request for locks."""
     issued: int = 0
-    """As in its ``Commit``, if it has sent one."""
+    """A timestamp from before its commit, if that may have begun."""
+    has_left_keys: bool = False
+    """It may have sent its ``NoteLeftKeys`` to the last leader."""
     is_orphaned: bool = False
     """It comes from a gateway's journal, because the coordinator may be dead."""
 

@@ -669,6 +669,8 @@ class HomeForwarder:
             )
             name = request.vshard, request.slot, request.number
             session.block.may_have_committed = True
+            if self._recovery.journal is not None:
+                self._recovery.journal.is_committing = True
         link.batch_number += 1
         trace = "" if session.trace is None else session.trace.context
         elapsed_ms = self._ms_since(batch.started_at)

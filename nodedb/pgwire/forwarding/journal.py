@@ -59,7 +59,7 @@ class BlockJournal:
         "base",
         "catalog",
         "entries",
-        "holder",
+        "holder", "is_committing",
         "reads",
     )  # fmt: skip
 
@@ -70,6 +70,7 @@ class BlockJournal:
         self._homes = homes
         self._on_doubt = on_doubt
         self.entries: list[JournalEntry] = []
+        self.is_committing = False
         self.base: f.ReadingBlock | None = None
         self.reads: list[tuple[int, list[bytes], list[tuple[bytes, bytes]]]] = []
         self.catalog: CatalogSnapshot = session.node.metadata.catalog
@@ -194,7 +195,10 @@ class BlockJournal:
             return None
         name, epoch, since, leases = self.holder
         modes = {key: mode for key, (place, mode) in self.rows().items() if place == group_id}
-        return LockClaim(name, epoch, leases[group_id], since, modes, is_orphaned=True)
+        issued = self._session.seen_timestamp if self.is_committing else 0
+        return LockClaim(
+            name, epoch, leases[group_id], since, modes, issued=issued, is_orphaned=True
+        )
 
     def earlier_state(self) -> f.SessionState:
         """Return what takes a copy of the session back to before the first batch."""

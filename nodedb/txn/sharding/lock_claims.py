@@ -73,10 +73,11 @@ class LockClaims:
                 and self._was_alive(group_id, each.lock_leases[group_id], term)
             ):
                 each.claimed, each.was_claimed = {**(each.claimed or {}), group_id: term}, True
-                yield _claim_of(each, group_id)
+                has_left_keys = bool(transaction.buffer.moves) and not transaction.is_active
+                yield _claim_of(each, group_id, has_left_keys=has_left_keys)
 
 
-def _claim_of(participants: Participants, group_id: int) -> LockClaim:
+def _claim_of(participants: Participants, group_id: int, *, has_left_keys: bool) -> LockClaim:
     places = participants.places
     modes = {key: mode for key, mode in participants.modes.items() if places[key] == group_id}
     vshards = {participants.vshard_of(key) for key in modes if key >= FIRST_TABLE_STORAGE_ID}
@@ -92,4 +93,5 @@ def _claim_of(participants: Participants, group_id: int) -> LockClaim:
         sorted(vshards),
         participants.lock_count,
         participants.issued,
+        has_left_keys,
     )

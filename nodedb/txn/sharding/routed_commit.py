@@ -221,9 +221,9 @@ def _commit_at_local_leaders(
         left -= 1
         if left:
             return
-        for leader, term, _ in admitted:
-            leader.local.remove_pending(participants.id, term)
         errors = [waiter.error for waiter in waiters if waiter.error is not None]
+        for leader, term, _ in admitted:
+            leader.local.remove_pending(participants.id, term, has_failed=bool(errors))
         if errors:
             committed.set_error(errors[0] if len(errors) == len(waiters) else outcome_unknown())
         else:

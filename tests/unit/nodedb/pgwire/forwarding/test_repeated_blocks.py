@@ -12,9 +12,11 @@ from forwarding_world import (
     query,
 )
 
-from nodedb.kv.log_commands import Outcome
+from nodedb.kv.log_commands import Outcome, RowWrites
+from nodedb.kv.requests import request as r
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
+from sql.errors import DiskFull
 
 
 @pytest.fixture
@@ -349,3 +351,38 @@ def test_locks_stay_until_their_end_is_in_the_log(world, monkeypatch):
     ask(rival, "BEGIN; SELECT FROM t WHERE id = 1 FOR UPDATE; UPDATE u SET n = 1; COMMIT")
     fail_over(world)
     assert client.answers(60)[0].startswith("E ERROR 40001")
+
+
+@pytest.mark.parametrize("is_told_to_abort", [False, True])
+def test_a_refused_commit_frees_no_lock_without_a_record(world, monkeypatch, is_told_to_abort):
+    """``Finish`` is what a participant of a commit over several groups then gets."""
+    client, rival, replicator = world.client(), world.client(1), world.upstream.replicator
+    lock = "SELECT FROM t WHERE id = 1 FOR UPDATE"
+    ticket = "INSERT INTO log SELECT {}, 'ticket ' || count(*) FROM log"
+    ask(client, "BEGIN")
+    client.forward(lock)
+    ask(client, ticket.format(1))
+    participants = client.upstream_session.context.block.participants
+    together, refused = type(replicator).propose_together, []
+
+    def refuse():
+        if is_told_to_abort:
+            told = participants.coordinator.tell(1, r.Finish(participants.id, 0))
+            participants.coordinator.later(told)
+        refused[0].set_error(DiskFull("full"))
+
+    def refuse_once(self, entries):
+        if type(entries[0][2]) is not RowWrites or refused:
+            return together(self, entries)
+        refused.append(Waiter())
+        world.upstream.timers.soon(refuse)
+        return refused
+
+    monkeypatch.setattr(type(replicator), "propose_together", refuse_once)
+    world.upstream.mute()
+    client.send(query("COMMIT"))
+    assert refused
+    ask(rival, f"BEGIN; {lock}; {ticket.format(2)}; COMMIT")
+    fail_over(world)
+    assert client.answers(60) == ["C COMMIT", "Z I"]
+    assert rows(world.client(3), "SELECT note FROM log ORDER BY id") == ["ticket 1", "ticket 0"]
