@@ -124,7 +124,7 @@ async def test_a_drained_leader_hands_over_and_nobody_waits_for_an_election(clus
 
 
 @simulated(with_both_tables)
-async def test_a_lost_leader_fails_its_blocks_and_only_delays_single_statements(cluster):
+async def test_a_lost_leader_only_delays_blocks_and_single_statements(cluster):
     leader, other, _ = await roles(cluster)
     before = await value_at(leader)
     async with other.session() as block, other.session() as client:
@@ -132,11 +132,12 @@ async def test_a_lost_leader_fails_its_blocks_and_only_delays_single_statements(
         await block.execute(ADD)
         leader.kill()
         with taking(cluster.world, 0, 5):
-            await client.execute(ADD)
-        assert await outcome(block, "COMMIT") == "40001"
+            adding = asyncio.create_task(client.execute(ADD))
+            assert await outcome(block, "COMMIT") == "COMMIT"
+            await adding
     leader.start()
     await leader.ready()
-    assert await value_at(leader) == before + 1
+    assert await value_at(leader) == before + 2
 
 
 @simulated(with_both_tables)

@@ -29,12 +29,12 @@ EARLIER_HEX = (
 GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     (f.DATA, None, b"abc", "4400000000616263"),
     (f.PART, None, b"abc", "5400000000616263"),
-    (f.BATCH, f.BatchBegin(3), b"Q", "420000000d9b03c0c000c0a0c000c2c4000051"),
+    (f.BATCH, f.BatchBegin(3), b"Q", "42000000109e03c0c000c0a0c000c2c40000c2c2c051"),
     (
         f.BATCH,
         f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250),
         b"",
-        f"42{len(STATE_HEX) // 2 + 18:08x}9b03{STATE_HEX}9509c390c0c0ccfac0a0c000c2c40000",
+        f"42{len(STATE_HEX) // 2 + 21:08x}9e03{STATE_HEX}9509c390c0c0ccfac0a0c000c2c40000c2c2c0",
     ),
     (f.CANCEL, f.Cancel("why"), b"", "580000000591a3776879"),
     (f.PING, None, b"", "5000000000"),
@@ -50,7 +50,7 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
         f.END,
         f.BatchEnd(3, "I", None, 4, 5, ""),
         b"C",
-        "450000000d9b03a149c00405a0c0c290c0c043",
+        "450000000e9c03a149c00405a0c0c290c0c0c043",
     ),
     (f.REFUSED, f.RefusalHeader("no"), b"", "520000000794a26e6fc2c2c2"),
     (f.LOG, f.LogPart("l", 20, is_last=True), b"x", "4c0000000593a16c14c378"),
@@ -130,3 +130,9 @@ def test_garbage() -> None:
         assert kind in f.KINDS, f"seed 4, chunk {number}"
     with pytest.raises(f.BadFrame):
         f.decode_prime(b"\x91\x01")
+
+
+def test_the_shorter_headers_of_the_last_release_are_read():
+    begin = f.decode_frame(bytes.fromhex("420000000d9b03c0c000c0a0c000c2c4000051"))
+    end = f.decode_frame(bytes.fromhex("450000000d9b03a149c00405a0c0c290c0c043"))
+    assert (begin[1], end[1]) == (f.BatchBegin(3), f.BatchEnd(3, "I", None, 4, 5, ""))
