@@ -99,7 +99,8 @@ class BlockNotes:
         if client is not None and (granted := client.granted.get(transaction)):
             locks = [(each, mode) for each, mode in granted if type(each) is tuple]
             advisory = (transaction.epoch, locks) if locks else None
-            has_other_locks |= len(locks) < len(granted)
+            if len(locks) < len(granted) and block.overlay is None:
+                return None  # LOCK TABLE serves as a mutex, which no other run can inherit.
         return BlockNote(
             block.started_at,
             snapshot,

@@ -164,10 +164,16 @@ class ForwardedSession:
 
     def abort(self, reason: str) -> None:
         """Give the stream up, and roll back what is open."""
+        self._keep_locks_for_heir()
         self._log_here()
         if self._channel is not None:
             self._channel.abort(reason)
         self.connection.lost()
+
+    def _keep_locks_for_heir(self) -> None:
+        participants = self.context.block.participants
+        if participants is not None and self._notes.tape.is_on:
+            participants.awaits_heir = True
 
     def dismiss(self) -> None:
         """Have the gateway close the stream, once it has all answers (PROTOCOL rule 148)."""
@@ -205,9 +211,8 @@ class ForwardedSession:
 
     def on_broken(self, reason: str) -> None:
         """Take the loss of the gateway, or of the client."""
-        participants = self.context.block.participants
-        if participants is not None and self._notes.tape.is_on and f.GIVEN_UP not in reason:
-            participants.awaits_heir = True
+        if f.GIVEN_UP not in reason:
+            self._keep_locks_for_heir()
         self._log_here()
         self.connection.lost()
 

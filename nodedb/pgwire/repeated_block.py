@@ -20,9 +20,11 @@ from nodedb.kv.requests import request as r
 from nodedb.kv.requests.request_locks import InheritLocks
 from nodedb.pgwire.forwarding.reading_blocks import adopt_reading
 from nodedb.runtime.errors import LeaderChanged
+from nodedb.session.peers.message import LOCKS_LOST
 from nodedb.session.statements.transaction_control.snapshots import read_as_of
 from nodedb.session.variables.settings import follow_replay
 from nodedb.txn.groups.concurrent import interruptible
+from sql.errors import SerializationFailure
 
 if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
@@ -69,7 +71,7 @@ class RepeatedBlock:
         self.begin_batch(self._step)
 
     async def _inherit(self, participants: Participants) -> bool:
-        """Take over the locks that remain, and tell whether those are all."""
+        """Take the locks over, or raise 40001. Tell whether they have surely had no gap."""
         if self._run.holder is None:
             return True
         name, epoch, _, leases = self._run.holder
@@ -84,11 +86,13 @@ class RepeatedBlock:
             if isinstance(answer, r.Locked):
                 participants.lock_leases[group_id] = answer.lock_lease
         participants.inherited_in = tuple(participants.lock_leases)
+        if any(group_id not in participants.lock_leases for group_id, _ in self._run.rows.values()):
+            raise SerializationFailure(LOCKS_LOST)  # Others may have had them (rule 27).
         # A leader frees the locks of an ended epoch without a record, and the next one may lag.
         node = self._session.node
         await node.transactions.catch_up(self._session.interrupts)
         assert node.liveness is not None
-        return len(participants.lock_leases) == len(leases) and not node.liveness.has_ended(epoch)
+        return not node.liveness.has_ended(epoch)
 
     def begin_batch(self, step: ReplayStep) -> None:
         """Prepare for the journal's next batch."""

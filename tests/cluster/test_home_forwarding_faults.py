@@ -196,6 +196,7 @@ def test_a_lost_block_is_not_repeated_and_tells_its_savepoints_why(cluster, node
         client.execute("BEGIN")
         assert is_forwarded(gateway, client, "SELECT count(*) FROM log")
     nested.execute("UPDATE t SET n = 0 WHERE id = 100")
+    nested.execute("SELECT pg_export_snapshot()")  # No other run gives the same name.
     nested.execute("SAVEPOINT inner_block")
     with pytest.raises(psycopg.errors.DivisionByZero):
         failed.execute("SELECT 1 / 0")
@@ -221,12 +222,15 @@ def test_a_gateway_knows_the_status_of_transactions_whose_upstream_has_gone(node
         assert is_forwarded(gateway, client, f"UPDATE t SET n = n WHERE id = {key}")
         numbers.append(client.execute("SELECT txid_current()").fetchone()[0])
     clients[0].execute("COMMIT")
+    clients[2].execute("SELECT pg_export_snapshot()")  # So this block cannot run again.
     upstream.signal(signal.SIGSTOP)  # So neither statement is executed.
-    lost = [in_thread(clients[1], "COMMIT"), in_thread(clients[2], WRITE)]
-    assert [each.result(2 * RECOVERY_SECONDS) for each in lost] == ["40001", "40001"]
+    lost = [in_thread(each, "COMMIT") for each in clients[1:3]]
+    assert [each.result(2 * RECOVERY_SECONDS) for each in lost] == [-1, "40001"]
     upstream.kill()
-    wait_for(lambda: status_at(gateway, numbers[3]) != "in progress", RECOVERY_SECONDS, "the loss")
-    expected = ["committed", "aborted", "aborted", "aborted"]
+    assert status_at(gateway, numbers[3]) == "in progress"
+    clients[3].execute("ROLLBACK")
+    wait_for(lambda: status_at(gateway, numbers[3]) != "in progress", RECOVERY_SECONDS, "the end")
+    expected = ["committed", "committed", "aborted", "aborted"]
     assert [status_at(gateway, number) for number in numbers] == expected
     later = gateway.connect()
     later.execute(f"BEGIN; {WRITE}")

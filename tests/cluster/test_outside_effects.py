@@ -83,6 +83,6 @@ def test_a_killed_upstream_causes_no_second_effect_and_no_value_twice(nodes):
     upstream.kill()
     ends = [each.result(2 * RECOVERY_SECONDS) for each in (single, first_of_block, drawing, plain)]
     assert ends == ["40001", "40001", "40001", 1]
-    assert local.result(RECOVERY_SECONDS) == "40001"
+    assert local.result(RECOVERY_SECONDS) == [("",)]  # It has claimed its locks, and goes on.
     drawer.execute("ROLLBACK")
     assert drawer.execute("SELECT nextval('cached')").fetchone()[0] > shown[0]

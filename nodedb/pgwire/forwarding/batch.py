@@ -70,6 +70,8 @@ class ClientBatch:
     """Of what the client has got."""
     _flush_count = 0
     _has_copied = False
+    is_unasked = False
+    """It was sent again although the client awaits nothing of it."""
     is_amid_message = False
     """The client has got the beginning of a message, and would take an error for its rest."""
 
@@ -108,7 +110,7 @@ class ClientBatch:
 
     def add(self, raw: bytes) -> None:
         """Note a message that was taken for it."""
-        tag = raw[0]
+        tag, self.is_unasked = raw[0], False
         self._ends_in_flush = tag == _FLUSH
         self._unanswered_flushes += self._ends_in_flush
         self._flush_count += self._ends_in_flush
@@ -182,6 +184,7 @@ class ClientBatch:
 
     def note_resent(self) -> None:
         """Note that its answer begins again."""
+        self.is_unasked = self.is_clients_turn
         self._unanswered_flushes, self.relayed_digest = self._flush_count, None
 
     def skip_to_sync(self) -> None:

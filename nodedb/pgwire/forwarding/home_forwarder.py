@@ -360,6 +360,8 @@ class HomeForwarder:
             recovery.end("effects" if batch.has_effects else "batch")
             return False
         self._is_away = True
+        if batch.is_clients_turn:  # Its time limit does not count the client's pause.
+            batch.started_at = self._forwarding.clock.monotonic()
         if not await recovery.recover(self._choice.vshard, batch, was_sent=True):
             self._is_away = False
             return False
@@ -469,6 +471,8 @@ class HomeForwarder:
                     break
                 link = self._link or link
             if not batch.is_first:
+                while self._awaits_client(batch):
+                    await self._wait(link, batch)
                 await self._answer_in_block(batch, answer, link if was_sent else None)
                 return False
             self._recovery.end("unjournaled")
@@ -540,7 +544,7 @@ class HomeForwarder:
                 if self._wire.repeated.has_failed or batch.is_clients_turn:
                     return self._note_divergence()
                 await self._wait(link, batch)
-            elif link.is_over and not self._awaits_client(batch):
+            elif link.is_over and (self._recovery.has_batches or not self._awaits_client(batch)):
                 return None
             elif link.is_over or not send_more(self._wire, link, batch):
                 await self._wait(link, batch)
@@ -551,7 +555,8 @@ class HomeForwarder:
 
     def _awaits_client(self, batch: HomeBatch) -> bool:
         """Tell whether an error has to wait, since the client would take it for an answer."""
-        if not batch.is_clients_turn or not self._wire.decoder.is_empty() or self._wire.is_eof:
+        is_waiting = not (batch.is_clients_turn or batch.is_unasked)
+        if is_waiting or not self._wire.decoder.is_empty() or self._wire.is_eof:
             return False
         self._wire.resume_input(is_needed=True)
         return True

@@ -4,8 +4,8 @@ The lost run has had no effect, so the new run *is* the transaction. It may go o
 gets the answer that the client has seen. Nothing of it reaches the client or the gateway's session,
 so a run that differs is simply closed.
 
-A run reads at the old snapshots if the block's locks have had no gap. Otherwise, or if that run
-differs, another one reads at new snapshots.
+A run needs the lost run's row locks. It reads at the old snapshots if those have surely had no gap.
+Otherwise, or if that run differs, another one reads at new snapshots.
 """
 
 from __future__ import annotations
@@ -39,6 +39,7 @@ _FAILING: Final = b"P\0\0\0\x0a!\0!\0\0\0" + SYNC
 
 REASONS: Final = {
     "differs": "It gave other answers when it ran again.",
+    "locks": "Its row locks could not be kept.",
     "definitions": "A table that it has read was altered, or is about to be.",
     "unreachable": "No other process could run it again in time.",
     "size": "It is too large for its journal.",
@@ -103,6 +104,7 @@ class BlockReplay:
                     if not self._has_read_past:
                         raise
                     may_read_past = False
+                link.broken_by = link.broken_by or "the block runs once more"  # Its locks stay.
                 self._host.give_up(link)
                 if journal.holder is holder and link.has_opened and not self._is_unavailable:
                     may_read_past &= last.is_snapshot  # That run may have inherited the locks.
@@ -168,6 +170,9 @@ class BlockReplay:
                     link.has_served = True
                     return header, digest.digest()
                 if type(header) is f.RefusalHeader:
+                    if header.reason == f.LOCKS_LOST:
+                        self._has_read_past = False
+                        raise NotRecovered("locks")
                     link.has_served |= not header.is_unavailable
                     self._is_unavailable = header.is_unavailable and not header.is_open
                     return None
@@ -184,8 +189,7 @@ class BlockReplay:
         if note is None:
             raise NotRecovered("differs")
         self._has_read_past = note.has_read_past
-        if note.has_read_past and not note.is_snapshot:
-            self._journal.holder = note.holder  # It has all the locks, if it is lost in turn.
+        self._journal.holder = note.holder  # It has all the locks, for the next run.
         if note.has_read_past and _other_locks(note) != _other_locks(entry.note):
             raise NotRecovered("differs")  # Old snapshots are right only under the old locks.
         if end.status != entry.status or not (entry.note.is_void or digest == entry.digest):

@@ -97,6 +97,8 @@ GO_FRAME: Final = _prefix.pack(GO, 0)
 
 GIVEN_UP: Final = "the session goes on elsewhere, or is over"
 """Why a gateway aborts a stream that has not failed."""
+LOCKS_LOST: Final = "the lost run's row locks have ended"
+"""Why an upstream refuses a journal that no other one could run either."""
 
 
 class BadFrame(Exception):
@@ -203,7 +205,7 @@ class BlockNote(msgspec.Struct, frozen=True, gc=False, array_like=True):
     is_snapshot: bool
     has_savepoints: bool
     has_other_locks: bool
-    """It has strong table locks or DDL, which no later run inherits."""
+    """It has DDL, whose locks no later run inherits."""
     advisory: tuple[int, list[tuple[tuple[str | int, ...], int]]] | None
     """The upstream's epoch, and each advisory lock of the transaction with its mode."""
     number: int

@@ -6,6 +6,7 @@ import { bar } from "./parts.js";
 const CERTIFICATE_SECONDS = 30 * 86400;
 const LOSSES = {
   differs: "they gave other answers when they ran again",
+  locks: "their row locks could not be kept",
   definitions: "their tables were altered",
   unreachable: "no other process could run them in time",
   size: "they were too large for a journal",

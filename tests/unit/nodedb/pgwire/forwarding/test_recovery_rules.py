@@ -66,17 +66,17 @@ def a_lock_that_was_taken_away_is_not_restored(world):
     return _ask(client, "COMMIT")[0].startswith("E ERROR 40001")
 
 
-def a_block_does_not_read_around_a_gap(world):
+def a_block_that_has_lost_a_lock_does_not_go_on(world):
     client = _block(world)
     client.run("INSERT INTO t SELECT 3, count(*)::text FROM t")
     _lose_lock(world, "INSERT INTO t SELECT 4, count(*)::text FROM t")
-    assert _ask(client, "COMMIT") == COMMITTED
-    return client.rows("SELECT b FROM t WHERE a > 2 ORDER BY a") == ["3", "2"]
+    return _ask(client, "COMMIT")[0].startswith("E ERROR 40001")
 
 
 def another_answer_fails_the_block(world):
-    client = _block(world, "UPDATE t SET b = b || '!' WHERE a = 1 RETURNING b")
-    _lose_lock(world, "UPDATE t SET b = 'z' WHERE a = 1")
+    client = _block(world)
+    client.run("SELECT pg_export_snapshot()")
+    _fail_over(world)
     return _ask(client, "COMMIT")[0].startswith("E ERROR 40001")
 
 
@@ -145,7 +145,7 @@ _NOTHING = property(lambda _: None, lambda *_: None)
 CANARIES = [
     (a_living_coordinator_keeps_its_locks, ClaimedLocks, "restore", lambda *_: None),
     (a_lock_that_was_taken_away_is_not_restored, LeaderState, "take_away", _free_unlogged),
-    (a_block_does_not_read_around_a_gap, RepeatedBlock, "_inherit", _claim_no_gap),
+    (a_block_that_has_lost_a_lock_does_not_go_on, RepeatedBlock, "_inherit", _claim_no_gap),
     (another_answer_fails_the_block, BlockReplay, "_compared", lambda _, entry, *__: entry),
     (a_worker_gets_the_same_job, Participants, "inherited", _NOTHING),
     (drawn_values_come_again, DrawTape, "repeat", lambda *_: None),

@@ -384,5 +384,5 @@ def test_a_refused_commit_frees_no_lock_without_a_record(world, monkeypatch, is_
     assert refused
     ask(rival, f"BEGIN; {lock}; {ticket.format(2)}; COMMIT")
     fail_over(world)
-    assert client.answers(60) == ["C COMMIT", "Z I"]
-    assert rows(world.client(3), "SELECT note FROM log ORDER BY id") == ["ticket 1", "ticket 0"]
+    assert client.answers(60)[0].startswith("E ERROR 40001")
+    assert rows(world.client(3), "SELECT note FROM log ORDER BY id") == ["ticket 0"]
