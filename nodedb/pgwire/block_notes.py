@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from nodedb.session.peers.message import BlockNote
-from nodedb.txn.participants import StrongerLock
 from sql.errors import SqlError
 from sql.functions.draws import DrawTape
 
@@ -65,7 +64,7 @@ class BlockNotes:
             has_all_rows = True
         added = held[self._held_count :]
         for each in added:
-            key = each.key if type(each) is StrongerLock else each
+            key = getattr(each, "key", each)  # A ``StrongerLock`` names its row.
             if type(key) is int:
                 relations.append(key)
             elif type(key) is bytes and participants is not None and key in participants.modes:

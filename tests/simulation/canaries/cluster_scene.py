@@ -8,8 +8,8 @@ import pytest
 from cluster.metadata.command import WantVshards
 from cluster.raft.message import AppendRequest
 from nodedb.kv.leader.group_leader import GroupLeader
-from nodedb.txn.groups import lock_claims
 from nodedb.txn.participants import Level
+from nodedb.txn.sharding import lock_claims
 from tests.lib.raft_checks import Violation
 from tests.lib.small_cluster import Task
 from tests.simulation.calm import Calm

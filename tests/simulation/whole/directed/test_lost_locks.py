@@ -3,7 +3,7 @@
 import asyncpg
 import pytest
 
-from nodedb.txn.groups import lock_claims
+from nodedb.txn.sharding import lock_claims
 from tests.simulation.whole.cluster import Cluster
 from tests.simulation.whole.launcher import simulate
 from tests.simulation.whole.world import until
