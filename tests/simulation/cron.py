@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections import Counter
 from functools import partial
+from itertools import cycle
 from typing import TYPE_CHECKING, Any
 
 from cluster.ids import METADATA_GROUP
@@ -94,16 +95,21 @@ class CronWorld(SmallCluster):
         self.seed = seed
         self.random.seed(seed)
         self.losses: Counter[str] = Counter()
+        self._phases = cycle(("rest", "claim", "run", "commit", "commit", "none"))
         for node in self.nodes.values():
             node.clock.step_us = self.random.randrange(-200_000, 200_000)
 
-    def run_for(self, minutes: int) -> CronWorld:
-        """Raise Violation unless each of so many minutes has taken effect once."""
+    def create_schedule(self) -> None:
+        """Create the schedule, half a minute before its first run."""
         command = CatalogCommand(bootstrap_catalog("").encode())
         self.server().replicator.propose(METADATA_GROUP, encode_command(command), command)
         self.pass_time(1)
         self.pass_time((30 - self._now_us() / 1e6) % 60)
         self.query(_SETUP)
+
+    def run_for(self, minutes: int) -> CronWorld:
+        """Raise Violation unless each of so many minutes has taken effect once."""
+        self.create_schedule()
         first = self._now_us() // MINUTE_US + 1
         for _ in range(minutes):
             self.time.later(self.random.uniform(20, 29), self._plan_fault)
@@ -154,7 +160,7 @@ class CronWorld(SmallCluster):
             return
         kinds = (self.stop, self._cut_off, self._freeze, self._stop_all)
         (strike,) = chance.choices(kinds, (12, 4, 3, 1))
-        phase = chance.choice(("rest", "claim", "run", "commit", "commit", "none"))
+        phase = next(self._phases)
         if phase in ("rest", "run"):
             delay = -self._now_us() / 1e6 % 60 + chance.uniform(0.3, RUN_SECONDS - 0.3)
             node.later(delay if phase == "run" else 0, lambda: strike(node))

@@ -449,6 +449,8 @@ class Liveness:
     def _start_server(self) -> None:
         self._server = LivenessServer(self._host, self._calls, self._now)
         self._server.begin()
+        if not self.epoch:  # An idle process stays fenced, but a leader runs the schedules.
+            self._renew_soon()
 
     def _stop_server(self) -> None:
         if self._server is not None:
