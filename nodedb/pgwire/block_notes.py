@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from nodedb.session.context.attachments import TableMutex
 from nodedb.session.peers.message import BlockNote
 from sql.errors import SqlError
 from sql.functions.draws import DrawTape
@@ -48,6 +49,16 @@ class BlockNotes:
             and not any(self._session.portals)  # No rollback takes a cursor's movement back.
         )
 
+    @property
+    def would_unlock(self) -> bool:
+        """Tell whether an error would release row locks that the journal has, without a record."""
+        block = self._session.block
+        savepoint, transaction = block.innermost_savepoint, block.transaction
+        if savepoint is None or transaction is None or type(transaction.held) is not list:
+            return False
+        released = transaction.held[savepoint.mark.locks : self._held_count]
+        return any(type(getattr(each, "key", each)) is bytes for each in released)
+
     def describe(self, transaction: Transaction, shown: int) -> BlockNote | None:
         """Describe the batch that is ending; None if the block cannot run again.
 
@@ -73,7 +84,7 @@ class BlockNotes:
         if participants is not None:
             if leases := participants.lock_leases:
                 holder = participants.id, transaction.epoch, participants.began, leases
-                participants.is_journaled = not transaction.is_snapshot
+                participants.is_journaled = True
             if transaction.is_snapshot:
                 snapshot = transaction.snapshot
             elif participants.replayed_at:
@@ -98,7 +109,8 @@ class BlockNotes:
         if client is not None and (granted := client.granted.get(transaction)):
             locks = [(each, mode) for each, mode in granted if type(each) is tuple]
             advisory = (transaction.epoch, locks) if locks else None
-            if len(locks) < len(granted) and block.overlay is None:
+            is_for_ddl = block.overlay is not None and block.attached.find(TableMutex) is None
+            if len(locks) < len(granted) and not is_for_ddl:
                 return None  # LOCK TABLE serves as a mutex, which no other run can inherit.
         return BlockNote(
             block.started_at,

@@ -429,14 +429,19 @@ class Connection:
             await write_simple_result(wire, session, done)
             await cycle.sync_simple(session)
             return
+        await self.run_query(session, message, cycle.statement_range)
+
+    async def run_query(self, session: FrontEndSession, message: m.Query, part: slice) -> None:
+        """Run these statements of a simple query, and end its batch."""
+        wire = self.wire
         statements = statements_of(session, message)
         if not statements:
             wire.out += backend.EMPTY_QUERY_RESPONSE
         last = len(statements) - 1
-        for index, statement in enumerate(statements):
-            result = await session.execute_simple(statement, is_last=index == last)
+        for index in range(last + 1)[part]:
+            result = await session.execute_simple(statements[index], is_last=index == last)
             await write_simple_result(wire, session, result)
-        await cycle.sync_simple(session)
+        await self.cycle.sync_simple(session)
 
     async def _on_flush(self, session: FrontEndSession) -> None:
         self.wire.is_flush_wanted = True

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
 TERMINATE: Final = b"X\0\0\0\x04"
 SYNC_TAG: Final = ord("S")
+ALL_STATEMENTS: Final = slice(None)
 
 
 class QueryCycle:
@@ -38,6 +39,7 @@ class QueryCycle:
         "is_amid_batch",
         "is_amid_pipeline",
         "may_answer_directly",
+        "statement_range",
         "wire",
     )
 
@@ -52,6 +54,8 @@ class QueryCycle:
         """True if the fast path has just given up on the messages that the coroutine sees next."""
         self.dismissal: FatalError | None = None
         """The answer to the next request outside a transaction."""
+        self.statement_range = ALL_STATEMENTS
+        """Those of the next simple query that run. The others are another node's."""
         self._parked: Waiter[None] | None = None
         """The coroutine's waiter for input, while another node answers the client's packet."""
 
@@ -156,6 +160,11 @@ class QueryCycle:
         self.wire.flush()
         if self.dismissal is not None and status == b"I":
             self._refuse_pipelined()
+
+    def end_part(self) -> None:
+        """Send the answer so far. The rest of the client's batch is taken for a new one."""
+        self.is_amid_batch = self.is_amid_pipeline = self.has_fallen_back = False
+        self.wire.flush()
 
     def append_ready(self, status: bytes) -> None:
         """Write ReadyForQuery for a message that followed the end of a batch."""

@@ -28,7 +28,7 @@ from msgspec.structs import replace
 from nodedb.pgwire.answer_guard import AnswerGuard
 from nodedb.pgwire.block_notes import BlockNotes
 from nodedb.pgwire.connection import Connection
-from nodedb.pgwire.cycle import QueryCycle
+from nodedb.pgwire.cycle import ALL_STATEMENTS, QueryCycle
 from nodedb.pgwire.fast_answers import FastAnswers
 from nodedb.pgwire.forwarding import carried_locks, reading_blocks
 from nodedb.pgwire.forwarding.channel import Channel
@@ -44,6 +44,7 @@ from nodedb.session.execution.tenants import take_hint
 from nodedb.session.peers import message as f
 from nodedb.session.peers.retry import PAUSE_SECONDS_MIN
 from nodedb.txn.liveness.calls import started
+from sql.ast.utility import CommitStatement
 from sql.errors import CannotConnectNow, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -53,6 +54,7 @@ if TYPE_CHECKING:
     from nodedb.pgwire.config import PgWireSettings
     from nodedb.pgwire.gate import Gate
     from nodedb.pgwire.gateway_log import GatewayLog
+    from nodedb.pgwire.messages.message import Bind
     from nodedb.pgwire.messages.templates import Template
     from nodedb.pgwire.wire import ClientWire
     from nodedb.session.context.api import FastPath, FrontEndSession
@@ -114,7 +116,9 @@ class ForwardedSession:
             raise
         self._notes = BlockNotes(session)
         self._repeated: RepeatedBlock | None = None
-        self._is_last_step = self._ends_in_commit = False
+        self._is_last_step = self.ends_in_commit = False
+        self._recent = b""
+        """The end of what a batch that ``ends_in_commit`` has sent, which may not have arrived."""
         self._channel: Channel | None = None
         self._done: Waiter[None] = Waiter()
         self.is_in_batch = False
@@ -136,7 +140,7 @@ class ForwardedSession:
         self._is_refusing = False
         self._armed_guard: AnswerGuard | None = None
         self.connection = ForwardedConnection(self, settings)
-        self._wire = self.connection.wire
+        self._wire, self._cycle = self.connection.wire, self.connection.cycle
 
     async def run(self, stream: Stream) -> None:
         """Serve the stream to its end."""
@@ -258,13 +262,15 @@ class ForwardedSession:
             tape.drawn = []
         if header.replay is not None:
             self._repeat(header.replay)
+        if header.statement_range is not None:
+            self._cycle.statement_range = slice(*header.statement_range)
         if data:
             self.connection.receive(data)
 
     def _repeat(self, step: f.ReplayStep) -> None:
         if step.run is not None:
             self._repeated = RepeatedBlock(self.context, self._notes.tape, step.run)
-            self.connection.cycle.may_answer_directly = False  # ``admit`` has to start it.
+            self._cycle.may_answer_directly = False  # ``admit`` has to start it.
         assert self._repeated is not None
         self._repeated.begin_batch(step)
         self._is_last_step = step.is_last
@@ -290,12 +296,13 @@ class ForwardedSession:
         if header.hint:
             take_hint(self.context, header.hint)
         if header.at_home is None:
-            self._home_request = None
+            self._home_request, self.ends_in_commit = None, False
             block.record_request = self._forbid_effects if self._may_refuse else None
             return False
         self._home_request = self._homes.requests.named(self.gateway_epoch, *header.at_home)
-        block.record_request, self._ends_in_commit = self._record, header.ends_in_commit
+        block.record_request, self.ends_in_commit = self._record, header.ends_in_commit
         if header.ends_in_commit:
+            self._recent = b""
             return False
         if block.state == "idle":
             block.commits_with_answer = True
@@ -312,11 +319,22 @@ class ForwardedSession:
     async def announce_effect(self) -> None:
         """Have the gateway promise not to run the batch again."""
         if not self._has_outside_effect:
-            heard = self._effect_heard = Waiter()
-            self._unheard_count += 1
-            self._send_now(f.EFFECT_FRAME)
-            await self.context.interrupts.wait(heard)
+            await self._get_promise()
         self._has_outside_effect = True
+
+    async def _get_promise(self) -> None:
+        heard = self._effect_heard = Waiter()
+        self._unheard_count += 1
+        self._send_now(f.EFFECT_FRAME)
+        await self.context.interrupts.wait(heard)
+
+    async def _announce_unlocking(self) -> None:
+        """Keep the gateway from claiming locks that an error is about to release (rule 204)."""
+        while True:
+            try:
+                return await self._get_promise()
+            except SqlError:
+                self.context.interrupts.clear()  # The batch fails anyway.
 
     # Requests
 
@@ -340,6 +358,8 @@ class ForwardedSession:
             return
         requests = self._homes.requests
         await requests.claim(transaction, request)
+        if self.ends_in_commit:
+            self.context.block.record_request = None  # The gateway may have overlooked this one.
         if not self.context.block.commits_with_answer or self.is_ending:
             requests.record(transaction, request, self._recorded())
         else:  # A procedure commits midway (PROTOCOL rule 164).
@@ -371,7 +391,7 @@ class ForwardedSession:
     def _recorded(self) -> bytes:
         """Return the rest of the answer, and the session's state as the commit will leave it."""
         data = b""
-        if self.context.block.commits_with_answer or self._ends_in_commit:
+        if self.context.block.commits_with_answer or self.ends_in_commit:
             data = bytes(self._wire.out) if self._draft is None else self._draft
         if len(data) > RECORDED_BYTES_MAX:
             if self._draft is None:
@@ -380,8 +400,11 @@ class ForwardedSession:
                 self._draft = b""
                 self.write(data)
             data = b""
+        sent_bytes = self._sent_bytes
+        if self.ends_in_commit:
+            data, sent_bytes = self._recent + data, sent_bytes - len(self._recent)
         has_effects = self.context.block.lasting_count != self._lasting_count
-        return f.encode_recorded(self._sync.record(data, self._sent_bytes, has_effects=has_effects))
+        return f.encode_recorded(self._sync.record(data, sent_bytes, has_effects=has_effects))
 
     def begin_commit(self) -> Waiter[Any] | None:
         """Begin to commit what the fast path has written; None if that is over already."""
@@ -406,10 +429,15 @@ class ForwardedSession:
         if self.is_drafting:
             self._draft = data[:-_READY_BYTES]
             return
-        self._has_sent = True
-        self._sent_bytes += len(data)
+        self._note_sent(data)
         for frame in f.output_frames(data):
             self._send(frame)
+
+    def _note_sent(self, data: bytes) -> None:
+        self._has_sent = True
+        self._sent_bytes += len(data)
+        if self.ends_in_commit:
+            self._recent = (self._recent + data[-RECORDED_BYTES_MAX:])[-RECORDED_BYTES_MAX:]
 
     def pause_input(self) -> None:
         """Have the gateway send no more for now."""
@@ -474,11 +502,11 @@ class ForwardedSession:
 
     def begin_copy(self) -> None:
         """Tell the gateway to send COPY data, once the client knows that it should."""
-        out = self._wire.out
-        self._has_sent = True
-        for frame in f.frames(f.COPY_IN, None, bytes(out)):
+        data = bytes(self._wire.out)
+        self._note_sent(data)
+        for frame in f.frames(f.COPY_IN, None, data):
             self._send(frame)
-        out.clear()
+        self._wire.out.clear()
 
     def skip_to_sync(self) -> None:
         """Tell the gateway that nothing but a Sync ends the batch."""
@@ -518,7 +546,9 @@ class ForwardedSession:
             reading,
             None if is_idle else self._slot_vshard(),
             None if is_idle or not self._notes.tape.is_on else self._note(reading, shown),
+            self._cycle.statement_range.stop is not None,
         )
+        self._cycle.statement_range = ALL_STATEMENTS
         for frame in f.frames(f.END, end, data):
             self._send(frame)
 
@@ -549,6 +579,8 @@ class ForwardedSession:
         if repeated is not None:
             self._repeated = None if self._is_last_step else repeated
             return repeated.end_batch(notes.describe(transaction, shown))
+        if self._has_outside_effect:
+            return None
         is_described = reading is not None and not reading.is_serializable
         if is_described or (self._may_refuse and block.lasting_count == self._lasting_count):
             notes.start(transaction)
@@ -635,6 +667,7 @@ class ForwardedSession:
             )
         )
         self._notes.note_error(error)
+        self._cycle.statement_range = ALL_STATEMENTS  # The rest of a failed query does not run.
         # The gateway can run a block again that has lost its locks.
         is_repeatable = self._notes.tape.is_on and not (self._may_refuse or may_have_committed)
         if self.is_in_batch and (
@@ -645,6 +678,8 @@ class ForwardedSession:
             self._wire.out.clear()
             self._refuse("its transaction has lost a leader", is_open=is_open)
             raise ConnectionLost("refused")
+        if self._notes.tape.is_on and self._repeated is None and self._notes.would_unlock:
+            await self._announce_unlocking()
         return False
 
     def ends_at_flush(self) -> bool:
@@ -664,7 +699,7 @@ class ForwardedSession:
     def deliver_asynchronous(self, process_id: int) -> None:
         """Send what the session has pending if its client is idle."""
         del process_id
-        self.connection.cycle.deliver_asynchronous()
+        self._cycle.deliver_asynchronous()
 
     def terminate(self, process_id: int, error: SqlError) -> bool:
         """End the session with a FATAL error, which its gateway passes on."""
@@ -776,6 +811,14 @@ class _ForwardedAnswers(FastAnswers):
     def __init__(self, cycle: QueryCycle, forwarded: ForwardedSession) -> None:
         super().__init__(cycle, forwarded.session)
         self._forwarded = forwarded
+
+    async def answer_bind(self, bind: Bind) -> bool:
+        """Leave a COMMIT to the connection if its record needs the BindComplete before it."""
+        if self._forwarded.ends_in_commit:
+            prepared = self._forwarded.context.prepared.get(bind.statement)
+            if prepared is not None and type(prepared.statement) is CommitStatement:
+                return False
+        return await super().answer_bind(bind)
 
     def _is_refused(self, fast_path: FastPath) -> bool:
         """End the drafting first, because the coroutine may write the error at once."""

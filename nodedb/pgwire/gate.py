@@ -9,8 +9,9 @@ if TYPE_CHECKING:
 
     from nodedb.pgwire.cycle import QueryCycle
     from nodedb.pgwire.messages.errors import ConnectionLost, FatalError
+    from nodedb.pgwire.messages.message import Query
     from nodedb.pgwire.wire import ClientWire
-    from nodedb.session.context.api import FastPath, Result
+    from nodedb.session.context.api import FastPath, FrontEndSession, Result
 
 
 class Gate(Protocol):
@@ -56,6 +57,9 @@ class Gated(Protocol):
     wire: ClientWire
     cycle: QueryCycle
     run_command: Callable[[str], Awaitable[Result | None]] | None
+
+    async def run_query(self, session: FrontEndSession, message: Query, part: slice) -> None:
+        """Run these statements of a simple query, and end its batch."""
 
     def terminate(self, error: FatalError | ConnectionLost) -> None:
         """End now, even amid a statement; a FatalError is reported to the client."""

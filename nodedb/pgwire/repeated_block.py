@@ -64,16 +64,16 @@ class RepeatedBlock:
         for group_id, keys, ranges in run.reads:
             participants.reads[group_id] = ReadSet.of(keys, ranges)
         participants.inherited = run.rows
-        is_unbroken = await self._inherit(participants)
-        self._reads_past = run.may_read_past and (is_unbroken or not run.needs_locks)
+        await self._inherit(participants)
+        self._reads_past = run.may_read_past
         follow_replay(session.settings, repeats_block=True)
         self._participants = participants
         self.begin_batch(self._step)
 
-    async def _inherit(self, participants: Participants) -> bool:
-        """Take the locks over, or raise 40001. Tell whether they have surely had no gap."""
+    async def _inherit(self, participants: Participants) -> None:
+        """Take the locks over. Raises 40001 unless they have surely had no gap."""
         if self._run.holder is None:
-            return True
+            return
         name, epoch, _, leases = self._run.holder
         requests: list[tuple[int, r.Request]] = []
         for group_id, lease in leases.items():
@@ -92,7 +92,8 @@ class RepeatedBlock:
         node = self._session.node
         await node.transactions.catch_up(self._session.interrupts)
         assert node.liveness is not None
-        return not node.liveness.has_ended(epoch)
+        if self._run.rows and node.liveness.has_ended(epoch):
+            raise SerializationFailure(LOCKS_LOST)
 
     def begin_batch(self, step: ReplayStep) -> None:
         """Prepare for the journal's next batch."""
@@ -119,8 +120,10 @@ class RepeatedBlock:
         return replace(note, has_read_past=self._reads_past)
 
     def _end(self, participants: Participants) -> bool:
-        """Become an ordinary block. False: old snapshots were used under locks that are new."""
+        """Become an ordinary block. False: it relies on a lock that the lost run did not have."""
         rows, modes = self._run.rows, participants.modes
+        if any(key in rows and rows[key][0] != participants.places[key] for key in modes):
+            return False  # A row has moved, and has left its lock behind.
         participants.inherited, participants.replayed_at = None, 0
         self._tape.repeat(())
         follow_replay(self._session.settings, repeats_block=False)

@@ -32,6 +32,7 @@ from nodedb.kv.keys import (
     FIRST_TABLE_STORAGE_ID,
     HEADER,
     HEADER_BYTES,
+    HOME_REQUEST_STORAGE_ID,
     PREFIX,
     SEQUENCE_STORAGE_ID,
     prefix_range,
@@ -75,6 +76,8 @@ _STATE_KEY: Final = JOURNAL_PREFIX + b"state"
 _ENTRIES: Final = JOURNAL_PREFIX + b"e"
 _CHUNKS: Final = JOURNAL_PREFIX + b"c"
 _SEQUENCES: Final = storage_prefix(SEQUENCE_STORAGE_ID)
+_SLOTS: Final = storage_prefix(HOME_REQUEST_STORAGE_ID)
+"""Their keys have a vshard where others have the id of an index."""
 _LENGTH_BYTES: Final = 4
 _INDEX: Final = slice(4, PREFIX.size)
 _SECTION: Final = slice(TIMESTAMP_BYTES, TIMESTAMP_BYTES + 1)
@@ -203,7 +206,7 @@ class Journal:
         for _, key, payload in writes:
             index = key[_INDEX]
             is_row = index == _ROWS
-            if not (is_row or index == _CHUNK or index >= _TO_BURY):
+            if not (is_row or index == _CHUNK or index >= _TO_BURY) or key.startswith(_SLOTS):
                 continue
             if key < FIRST_TABLE_STORAGE_ID and not key.startswith(_SEQUENCES):
                 continue
@@ -226,7 +229,7 @@ class Journal:
 
     def _note_new_rows(self, start: bytes, writes: list[Write]) -> list[Write]:
         """Note a table's rows all at once if their range is empty; return what is left to note."""
-        rows = [write for write in writes if write[1][_INDEX] == _ROWS]
+        rows = [each for each in writes if each[1][_INDEX] == _ROWS and each[1][:4] != _SLOTS]
         keys = [key for _, key, _ in rows]
         if not keys or (first := min(keys)) < FIRST_TABLE_STORAGE_ID:
             return writes

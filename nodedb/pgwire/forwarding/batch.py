@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
     from hashlib import blake2b
 
+    from nodedb.pgwire.forwarding.block_ends import BlockEndWatch
     from nodedb.session.prepared_state import ParsedTexts
     from nodedb.session.session import Session
     from sql.ast.utility import Statement
@@ -68,12 +69,18 @@ class ClientBatch:
 
     relayed_digest: blake2b | None = None
     """Of what the client has got."""
+    earlier_bytes = 0
+    """How many of the ``relayed_bytes`` came from an earlier upstream."""
     _flush_count = 0
     _has_copied = False
     is_unasked = False
     """It was sent again although the client awaits nothing of it."""
     is_amid_message = False
     """The client has got the beginning of a message, and would take an error for its rest."""
+    watch: BlockEndWatch | None = None
+    """If it is set, the batch is closed behind the statement that ends its block."""
+    is_cut = False
+    """It ends with its block, and the client's own batch goes on."""
 
     def __init__(
         self, text: str, site: ExecutionSite, statements: Sequence[Statement | None] | None
@@ -104,7 +111,7 @@ class ClientBatch:
         self.relayed_bytes = 0
         """How much of the answer the client has got."""
         self._kept_bytes = 0
-        self._is_skipping = False
+        self.is_skipping = False
         self._unanswered_flushes = 0
         self._ends_in_flush = False
 
@@ -122,7 +129,7 @@ class ClientBatch:
                 self._has_copied = True
         elif raw == _SYNC:
             self.is_closed, self.is_simple = True, False
-        elif tag in _ANSWERED_ALONE and not self._is_skipping:
+        elif tag in _ANSWERED_ALONE and not self.is_skipping:
             self.is_closed = self.is_simple = True
         elif tag == _PARSE:
             self._note_raw_parse(raw)
@@ -149,6 +156,16 @@ class ClientBatch:
         """Note all of a batch that has no Parse message."""
         self.kept.append(raw)
         self.is_closed, self.is_simple = True, is_simple
+
+    def cut(self) -> bytes:
+        """Close an extended batch before its client has, and return the message that does so."""
+        self.is_cut = self.is_closed = True
+        return _SYNC
+
+    def as_sent(self) -> bytes:
+        """Return its messages for an upstream."""
+        raw = b"".join(self.kept)
+        return raw + _SYNC if self.is_cut and not self.is_simple else raw
 
     def query_text(self) -> str:
         """Return the text of a simple query whose execution site was never worked out."""
@@ -186,10 +203,11 @@ class ClientBatch:
         """Note that its answer begins again."""
         self.is_unasked = self.is_clients_turn
         self._unanswered_flushes, self.relayed_digest = self._flush_count, None
+        self.earlier_bytes = self.relayed_bytes
 
     def skip_to_sync(self) -> None:
         """Note that the remote side skips to the next Sync, so a Query does not end the batch."""
-        self._is_skipping = True
+        self.is_skipping = True
         if self.is_simple:
             self.is_closed = self.is_simple = False
 

@@ -60,6 +60,8 @@ class BlockRecovery:
         self, owner: UpstreamOwner, front: Session, wire: ClientWire, homes: HomeLeaders
     ) -> None:
         self.journal: BlockJournal | None = None
+        self.is_supported = False
+        """The cluster's version allowed a journal when the block left."""
         self.copies = AdvisoryCopies(front.context)
         self._owner = owner
         self._front = front
@@ -79,7 +81,8 @@ class BlockRecovery:
     def begin(self, block: f.BlockState | None) -> None:
         """Note that a block leaves, or a batch that may begin one."""
         self.end("unjournaled")
-        if features.RECOVERED_BLOCKS.is_active(self._homes.routing.cluster_version):
+        self.is_supported = features.RECOVERED_BLOCKS.is_active(self._homes.routing.cluster_version)
+        if self.is_supported:
             self.journal = BlockJournal(self._session, self._homes, self._owner.doubt_upstream)
             if block is not None:
                 self.journal.start_from(block)
@@ -92,7 +95,7 @@ class BlockRecovery:
         assert journal is not None
         if end.status == "I":
             self.end("unjournaled")
-        elif link.has_effects:
+        elif link.has_effects and end.note is None:  # With a note, it has only released locks.
             self.end("effects")
         elif end.pinned or (
             end.note and end.note.advisory and len(end.note.advisory[1]) > COPIES_MAX
@@ -102,7 +105,7 @@ class BlockRecovery:
             self.end("batch")
         elif end.note is not None:
             digest = (batch.relayed_digest or _NO_ANSWER).digest()
-            entry = JournalEntry(b"".join(batch.kept), digest, end.status, end.note)
+            entry = JournalEntry(batch.as_sent(), digest, end.status, end.note)
             if end.note.is_void and end.state is not None:
                 entry = entry._replace(left=_self_contained(end.state, batch.parsed))
             if not (batch.is_kept and journal.add(entry, end.state)):
@@ -151,7 +154,7 @@ class BlockRecovery:
         """
         assert self.journal is not None
         self._batch, reason = batch, ""
-        self._is_batch_unread = batch.started_at == math.inf
+        self._is_batch_unread = batch.started_at == math.inf and not batch.kept
         may_have_unlocked = was_sent and batch.may_commit and not only_commits(batch.statements)
         replay = BlockReplay(self, self._session, self._homes, self.journal)
         try:

@@ -29,7 +29,7 @@ from nodedb.pgwire.messages.templates import (
 from nodedb.session.context.prepared import PreparedStatement, declared_type
 from nodedb.session.execution import as_of, preparing
 from nodedb.session.execution.tenants import take_hint, tenant_by_key
-from nodedb.session.plans.execution_site import ExecutionSite, changes_transaction, is_analyzed
+from nodedb.session.plans.execution_site import ExecutionSite, is_analyzed
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.variables.settings import BY_NAME
 from nodedb.session.variables.variable_values import join_values
@@ -50,7 +50,6 @@ from sql.functions.long_calls import suspendable
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from nodedb.pgwire.forwarding.batch import ClientBatch
     from nodedb.session.context.context import SessionContext
     from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.plans.home_route import HomeRoute
@@ -65,8 +64,6 @@ _AROUND_STATEMENTS: Final = (Savepoint, ReleaseSavepoint)
 """Drivers send these in one batch with a block's first write."""
 _UNLOCKING: Final = (CommitStatement, Rollback, RollbackToSavepoint)
 _AFTER_BIND: Final = (DESCRIBE_EXECUTE_SYNC, EXECUTE_SYNC)
-_COMMIT_OR_COMMENT: Final = re.compile(r"\s*(?:commit|end|/\*|--)", re.IGNORECASE)
-_LAST_COMMIT: Final = re.compile(r";\s*(?:commit|end)\b[\s\w;]*$", re.IGNORECASE)
 _LONG_READ: Final = re.compile(r"\s*(?:declare\b|copy\b.*\bstdout\b)", re.IGNORECASE | re.DOTALL)
 
 
@@ -247,11 +244,6 @@ def bind_in(data: bytes) -> m.Bind | None:
     return message if isinstance(message, m.Bind) else None
 
 
-def may_be_commit(text: str) -> bool:
-    """Tell by its first and last words whether a text is worth parsing to find a COMMIT."""
-    return bool(_COMMIT_OR_COMMENT.match(text) or (";" in text and _LAST_COMMIT.search(text[-64:])))
-
-
 def begins_long_read(text: str, messages: Sequence[m.FrontendMessage] = ()) -> bool:
     """Tell, without parsing, whether a batch seems to open a cursor or to copy rows out."""
     if _LONG_READ.match(text):
@@ -272,18 +264,6 @@ def only_commits(statements: Sequence[Statement | None] | None) -> bool:
     if statements is None or len(statements) != 1:
         return False
     return isinstance(statements[0], CommitStatement) and not statements[0].chain
-
-
-def ends_in_commit(batch: ClientBatch) -> bool:
-    """Tell whether such a COMMIT ends a batch, and follows statements that do not end the block."""
-    statements = batch.statements
-    if statements is None or len(statements) <= 1 or not only_commits(statements[-1:]):
-        return False
-    decoder = FrontendDecoder()
-    decoder.feed(b"".join(batch.kept))
-    tags = bytes(each[0] for each in iter(decoder.take_raw, None))
-    is_last = tags == b"Q" or tags.endswith(b"ES")
-    return is_last and not any(changes_transaction(each)[1] for each in statements[:-1])
 
 
 def may_unlock_midway(statements: Sequence[Statement | None] | None) -> bool:

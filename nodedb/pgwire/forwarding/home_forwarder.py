@@ -20,8 +20,8 @@ from typing import TYPE_CHECKING, Any, Final, TypeGuard
 
 from msgspec.structs import replace
 
-from nodedb.pgwire.forwarding import home_batches, home_losses
-from nodedb.pgwire.forwarding.batch import statements_in
+from nodedb.pgwire.forwarding import block_ends, home_batches, home_losses
+from nodedb.pgwire.forwarding.batch import statements_among
 from nodedb.pgwire.forwarding.block_recovery import BlockRecovery, BlockUnwanted
 from nodedb.pgwire.forwarding.carried_locks import CarriedLocks, is_needed_by
 from nodedb.pgwire.forwarding.destinations import NO_VSHARD
@@ -33,15 +33,18 @@ from nodedb.pgwire.forwarding.lost_batches import BLOCK_STATES, ended_in_doubt, 
 from nodedb.pgwire.forwarding.reading_blocks import ReadingCopy
 from nodedb.pgwire.forwarding.relaying import pass_on, send_more, take_messages
 from nodedb.pgwire.forwarding.upstream_links import UpstreamLinks
+from nodedb.pgwire.messages import message as m
 from nodedb.pgwire.messages.errors import ConnectionLost, FatalError, log_unless_expected
 from nodedb.pgwire.messages.templates import query_text
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from nodedb.session import state
 from nodedb.session.peers import message as f
+from nodedb.session.peers.retry import budget_seconds
 from nodedb.session.plans.execution_site import ExecutionSite
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.state_parts import HOLDS_LOCKS
+from sql.ast.utility import CommitStatement
 from sql.errors import InternalError, QueryCanceled, SqlError, StatementCompletionUnknown
 
 if TYPE_CHECKING:
@@ -49,7 +52,6 @@ if TYPE_CHECKING:
 
     from nodedb.pgwire.forwarding.link import ForwardingLink
     from nodedb.pgwire.gate import Gated
-    from nodedb.pgwire.messages import message as m
     from nodedb.session.context.forwarding import Forwarding
     from nodedb.session.context.home_leaders import HomeLeaders
     from nodedb.session.context.prepared import PreparedStatement
@@ -189,7 +191,7 @@ class HomeForwarder:
         session, choice = self._session, self._choice
         if prepared is None:
             text = query_text(data)
-            if text is None or home_batches.may_be_commit(text) or choice.counts_block:
+            if text is None or block_ends.needs_parsing(text) or choice.counts_block:
                 return None
             if self._comes_back_for(text):
                 return None
@@ -311,20 +313,70 @@ class HomeForwarder:
             self._early = None
         if self._comes_back_for(text, messages) and await self._take_back(batch):
             return False
-        if home_batches.is_whole_batch(messages):
-            if self._choice.counts_block:
-                self._count_in_block(messages, text)
-            batch.add_whole(self._take_peeked(byte_count), messages)
-            if home_batches.may_be_commit(text) and len(text) <= COUNTED_CHARACTERS_MAX:
-                batch.statements = statements_in(self._front, batch)
-        elif not take_messages(self._wire, batch):
+        if not self._take_next(batch, messages, byte_count):
             await self._wire.wait_input()
             return True
-        self._front.request.begin_elsewhere(text or batch.query_text())
+        is_answered = await self._send_next(batch)
+        while batch.has_rest:
+            assert type(messages[0]) is m.Query
+            batch, is_answered = await self._go_on_with(messages[0], batch), True
+        return is_answered
+
+    def _take_next(
+        self, batch: HomeBatch, messages: Sequence[m.FrontendMessage], byte_count: int
+    ) -> bool:
+        """Take a batch out of the input, up to the end of its block. False: nothing has come."""
+        may_cut, count = self._may_cut(), 0
+        if is_whole := home_batches.is_whole_batch(messages):
+            if self._choice.counts_block:
+                self._count_in_block(messages, batch.text)
+            if block_ends.may_have_end(self._session, messages):
+                batch.statements = statements_among(self._front, messages)
+                count = block_ends.count_to_end(batch.statements) if may_cut else 0
+            is_simple = type(messages[0]) is m.Query
+            if count and is_simple:
+                batch.stop_at_block_end(0)
+            is_whole = not count or is_simple or home_batches.only_commits(batch.statements)
+        if is_whole:
+            batch.add_whole(self._take_peeked(byte_count), messages)
+            return True
+        batch.watch = block_ends.BlockEndWatch(self._session) if may_cut else None
+        return bool(take_messages(self._wire, batch))
+
+    def _may_cut(self) -> bool:
+        is_in_block = self._session.block.forwarded_state != "idle"
+        return is_in_block and self._recovery.is_supported and not self._pinned
+
+    async def _go_on_with(self, query: m.Query, head: HomeBatch) -> HomeBatch:
+        """Run the statements of a simple query that follow the end of a block."""
+        session = self._session
+        assert head.statement_range is not None
+        start, batch = head.statement_range[1], HomeBatch(query.text, ExecutionSite.EFFECTS, None)
+        assert start is not None
+        if self._is_away:
+            batch.started_at = self._forwarding.clock.monotonic()
+            batch.add_packet(head.as_sent(), is_simple=True)
+            batch.is_kept = False  # Its first statements must not run again.
+            batch.statements = statements_among(self._front, [query])
+            batch.stop_at_block_end(start)
+            await self._send_next(batch)
+            return batch
+        self._cycle.is_amid_batch = True
+        seconds = budget_seconds(session.settings.statement_timeout_ms)
+        await self._forwarding.retry.until_served(seconds, session.interrupts)
+        try:
+            await self._connection.run_query(self._front, query, slice(start, None))
+        finally:
+            shown = self._transactions.shown_timestamp()
+            session.seen_timestamp = max(session.seen_timestamp, shown)
+        return batch
+
+    async def _send_next(self, batch: HomeBatch) -> bool:
+        self._front.request.begin_elsewhere(batch.text or batch.query_text())
         if self._link is not None:
             self._send(self._link, batch)
             if batch.cancel is not None:
-                session.interrupts.interrupt(batch.cancel)  # ``_wait`` passes it on.
+                self._session.interrupts.interrupt(batch.cancel)  # ``_wait`` passes it on.
             return await self.finish()
         self._is_away = False
         try:
@@ -361,13 +413,17 @@ class HomeForwarder:
             return False
         self._is_away = True
         if batch.is_clients_turn:  # Its time limit does not count the client's pause.
-            batch.started_at = self._forwarding.clock.monotonic()
-        if not await recovery.recover(self._choice.vshard, batch, was_sent=True):
-            self._is_away = False
+            batch.started_at = math.inf
+        try:
+            self._is_away = await recovery.recover(self._choice.vshard, batch, was_sent=True)
+        finally:
+            batch.started_at = min(batch.started_at, self._forwarding.clock.monotonic())
+        if not self._is_away:
             return False
-        if batch.home_request is not None:
-            self._homes.requests.end(batch.home_request)
-        batch.home_request, batch.resent_count = None, batch.resent_count + 1
+        if batch.slot is not None:
+            self._homes.requests.end(batch.slot)
+        batch.slot = batch.home_request = None
+        batch.resent_count += 1
         home_losses.expect_again(self._cycle, batch)
         batch.note_resent()
         assert self._link is not None
@@ -404,6 +460,7 @@ class HomeForwarder:
         reading.take(None)
         try:
             home_losses.answer_in_block(self._cycle, front, batch, answer, link)
+            self._is_away = self._session.block.forwarded_state != "idle"
         except LeaderChanged as error:
             self._recovery.explain(error)
             raise
@@ -456,13 +513,14 @@ class HomeForwarder:
                 outcome = await self._relay(link, batch)
                 link.end_watch()
                 if type(outcome) is f.BatchEnd:
-                    await self._end(link, outcome)
+                    await self._end(link, batch, outcome)
                     return True
                 answer = await self._settle(link, batch, outcome)
                 if not answer:
                     self._take_interrupt(batch)
                 batch.has_effects = link.has_effects
                 was_sent = type(outcome) is not f.RefusalHeader or outcome.is_open
+                holds_locks = bool(self._recovery.copies.owners)
                 if (
                     answer
                     or batch.is_first
@@ -472,9 +530,11 @@ class HomeForwarder:
                 link = self._link or link
             if not batch.is_first:
                 while self._awaits_client(batch):
+                    if holds_locks:  # Its client would go on as if it had them.
+                        raise pinned_lost(state.BLOCK_HOLDS_LOCKS)
                     await self._wait(link, batch)
                 await self._answer_in_block(batch, answer, link if was_sent else None)
-                return False
+                return self._is_away
             self._recovery.end("unjournaled")
             elapsed_ms = self._ms_since(batch.started_at)
             home_losses.answer_first(self._cycle, self._front, batch, answer, elapsed_ms)
@@ -548,6 +608,8 @@ class HomeForwarder:
                 return None
             elif link.is_over or not send_more(self._wire, link, batch):
                 await self._wait(link, batch)
+            elif batch.watch is not None and type(batch.watch.found) is CommitStatement:
+                self._rely_on_slot(batch)
 
     def _note_divergence(self) -> f.RefusalHeader:
         self._recovery.end("differs")
@@ -574,7 +636,7 @@ class HomeForwarder:
         finally:
             self._event = None
 
-    async def _end(self, link: ForwardingLink, end: f.BatchEnd) -> None:
+    async def _end(self, link: ForwardingLink, batch: HomeBatch, end: f.BatchEnd) -> None:
         """Send ReadyForQuery, once this process has all that the batch has left behind."""
         session = self._session
         self._homes.sent_count += 1
@@ -587,7 +649,14 @@ class HomeForwarder:
             # It is committed: there is nothing to cancel any more.
             with contextlib.suppress(QueryCanceled, LeaderChanged):
                 await self._forwarding.wait_for_catalog(end.catalog_index, session.interrupts)
-        self._cycle.end_batch(self._front, self._front.transaction_status)
+        batch.has_rest, is_amid_pipeline = end.has_rest, batch.is_cut and not batch.is_simple
+        if is_amid_pipeline and batch.is_skipping:
+            self._wire.flush()
+            await self._cycle.skip_to_sync()
+        if batch.has_rest or (is_amid_pipeline and not batch.is_skipping):
+            self._cycle.end_part()
+        else:
+            self._cycle.end_batch(self._front, self._front.transaction_status)
         self._look_at_link_soon(link)
 
     def _look_at_link_soon(self, link: ForwardingLink | None) -> None:
@@ -661,21 +730,16 @@ class HomeForwarder:
         else:
             if self._recovery.copies.owners:
                 self._recovery.before_sending(batch)
-            is_open = session.block.forwarded_state == "open"
-            is_request = is_open and home_batches.only_commits(batch.statements)
-            if is_open and not is_request and batch.statements and self._recovery.journal:
-                is_request = batch.ends_in_commit = home_batches.ends_in_commit(batch)
+            is_request = batch.watch is not None or type(batch.last_statement) is CommitStatement
+            is_request = is_request and self._needs_slot(batch)
             if session.settings.new_defaults:
                 changes = link.sync.export_defaults()
         name = None
         if is_request:
-            request = batch.home_request = self._homes.requests.begin(
-                self._choice.vshard, link.epoch
-            )
+            request = batch.slot = self._homes.requests.begin(self._choice.vshard, link.epoch)
             name = request.vshard, request.slot, request.number
-            session.block.may_have_committed = True
-            if self._recovery.journal is not None:
-                self._recovery.journal.is_committing = True
+            if batch.watch is None or type(batch.watch.found) is CommitStatement:
+                self._rely_on_slot(batch)
         link.batch_number += 1
         trace = "" if session.trace is None else session.trace.context
         elapsed_ms = self._ms_since(batch.started_at)
@@ -689,14 +753,29 @@ class HomeForwarder:
             name,
             is_journaled=self._recovery.journal is not None,
             ends_in_commit=batch.ends_in_commit,
+            statement_range=batch.statement_range,
         )
         if batch.hint:
             begin = replace(begin, hint=batch.hint, round_trips=session.interrupts.round_trips)
             session.interrupts.round_trips = 0
         self._batch = batch
         link.begin_watch()
-        link.send(f.BATCH, begin, b"".join(batch.kept))
+        link.send(f.BATCH, begin, batch.as_sent())
         batch.is_streaming = True
+
+    def _needs_slot(self, batch: HomeBatch) -> bool:
+        """Tell whether a later batch that may end in COMMIT is sent as a request."""
+        is_part = batch.watch is not None or batch.statement_range is not None
+        if not is_part and home_batches.only_commits(batch.statements):
+            return self._session.block.forwarded_state == "open"
+        batch.ends_in_commit = self._may_cut()
+        return batch.ends_in_commit
+
+    def _rely_on_slot(self, batch: HomeBatch) -> None:
+        """Note that a batch may commit from now on, and that its slot will tell."""
+        batch.home_request, self._session.block.may_have_committed = batch.slot, True
+        if self._recovery.journal is not None:
+            self._recovery.journal.is_committing = True
 
     def _take_end(self, link: ForwardingLink, end: f.BatchEnd, parsed: ParsedTexts) -> None:
         """Take over what the batch has changed."""
@@ -728,14 +807,14 @@ class HomeForwarder:
 
     def _forget_batch(self) -> None:
         batch, self._batch = self._batch, None
-        if batch is not None and batch.home_request is not None:
-            self._homes.requests.end(batch.home_request)
+        if batch is not None and batch.slot is not None:
+            self._homes.requests.end(batch.slot)
         if batch is not None and batch.locks is not None:
             batch.locks.release()
         self._front.request.end_elsewhere()
 
     def _ms_since(self, started_at: float) -> int:
-        return int((self._forwarding.clock.monotonic() - started_at) * 1000)
+        return int(max(0.0, self._forwarding.clock.monotonic() - started_at) * 1000)
 
     # The links
 

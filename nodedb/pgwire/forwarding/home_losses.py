@@ -21,6 +21,7 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from nodedb.pgwire.forwarding.batch import ClientBatch, is_timed, statements_in
+from nodedb.pgwire.forwarding.block_ends import count_to_end
 from nodedb.pgwire.forwarding.home_batches import (
     names_savepoints,
     needs_earlier_portal,
@@ -38,6 +39,7 @@ from nodedb.runtime.errors import LeaderChanged
 from nodedb.session.peers import message as f
 from nodedb.session.plans.plan_cache import is_dml
 from nodedb.session.prepared_state import keep_parsed
+from sql.ast.utility import CommitStatement
 from sql.errors import QueryCanceled
 
 if TYPE_CHECKING:
@@ -46,6 +48,7 @@ if TYPE_CHECKING:
     from nodedb.pgwire.forwarding.link import ForwardingLink
     from nodedb.session.session import Session
     from nodedb.txn.home_requests import HomeRequest
+    from sql.ast.utility import Statement
 
 _COMMITTED: Final = b"C\0\0\0\x0bCOMMIT\0"
 COMMITS_MAX: Final = 3
@@ -65,14 +68,38 @@ class HomeBatch(ClientBatch):
     """Those of that block."""
     hint = b""
     """The tenant that an index has named for it."""
+    slot: HomeRequest | None = None
+    """The request that it has been sent as, in case it commits."""
     home_request: HomeRequest | None = None
+    """The same, once it is known that it may commit."""
     is_void = False
     """It is known to commit nothing, so its request need not be settled again."""
     cancel: QueryCanceled | None = None
     """A cancellation that was passed on."""
     ends_in_commit = False
-    """It is a request with other statements before its COMMIT."""
+    """Its slot gets the answer up to its COMMIT, which is not a lone and plain one."""
+    statement_range: tuple[int, int | None] | None = None
+    """The part of a simple query that it stands for."""
+    has_rest = False
+    """That part has succeeded, and further statements have yet to run."""
     resent_count = 0
+
+    @property
+    def last_statement(self) -> Statement | None:
+        """The one that it executes last, as far as that is known."""
+        if self.watch is not None:
+            return self.watch.found
+        return self.statements[-1] if self.statements else None
+
+    def stop_at_block_end(self, start: int) -> None:
+        """Have a simple query stand for its statements from ``start`` to the end of a block."""
+        assert self.statements is not None
+        rest = self.statements[start:]
+        count = count_to_end(rest)
+        self.is_cut = 0 < count < len(rest)
+        self.statements = rest[:count] if self.is_cut else rest
+        if start or self.is_cut:
+            self.statement_range = start, start + count if self.is_cut else None
 
 
 def answer_first(
@@ -177,7 +204,9 @@ def answer_in_block(
     # The COMMIT has taken effect. It gets its answer by ending an empty block here.
     session.block.forwarded_state = "idle"
     if batch.ends_in_commit:
-        recorded = f.decode_recorded(answer)
+        recorded, commit = f.decode_recorded(answer), batch.last_statement
+        if isinstance(commit, CommitStatement) and commit.chain:
+            session.block.forwarded_state = "open"  # That block is lost with its upstream.
         _answer_from(cycle, front, batch, replace(recorded, data=recorded.data + _COMMITTED))
         return
     take_recorded(session, f.decode_recorded(answer))
@@ -199,7 +228,12 @@ def _answer_from(cycle: QueryCycle, front: Session, batch: HomeBatch, recorded: 
         raise committed_in_part()
     for name, (text, oids) in batch.named.items():
         keep_parsed(session, name, text, oids)
-    if batch.relayed_bytes != recorded.sent_bytes:
+    seen_count = batch.relayed_bytes - batch.earlier_bytes - recorded.sent_bytes
+    if not 0 <= seen_count <= len(recorded.data):
         raise outcome_unknown(None)
-    cycle.wire.out += recorded.data
-    cycle.end_batch(front, front.transaction_status)
+    cycle.wire.out += recorded.data[seen_count:]
+    batch.has_rest = batch.is_cut and batch.is_simple
+    if batch.is_cut:
+        cycle.end_part()
+    else:
+        cycle.end_batch(front, front.transaction_status)

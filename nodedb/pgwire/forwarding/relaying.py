@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 from nodedb.pgwire.forwarding.batch import ClientBatch, is_terminate
 from nodedb.pgwire.messages.errors import ConnectionLost
+from nodedb.pgwire.messages.templates import SYNC
 from nodedb.session.peers import message as f
 
 if TYPE_CHECKING:
@@ -87,5 +88,11 @@ def take_messages(wire: ClientWire, batch: ClientBatch) -> list[bytes]:
         batch.add(raw)
         parts.append(raw)
         size += len(raw)
+        if batch.watch is not None and batch.watch.is_end(raw, batch.named):
+            if batch.is_closed:
+                break
+            size = 0  # Its end must leave with it.
+            if not wire.decoder.follows(SYNC):
+                parts.append(batch.cut())
     wire.resume_input()
     return parts

@@ -104,6 +104,7 @@ class BlockReplay:
                     if not self._has_read_past:
                         raise
                     may_read_past = False
+                may_read_past &= self._has_read_past  # That run may have found a gap.
                 link.broken_by = link.broken_by or "the block runs once more"  # Its locks stay.
                 self._host.give_up(link)
                 if journal.holder is holder and link.has_opened and not self._is_unavailable:

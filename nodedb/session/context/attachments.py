@@ -253,3 +253,7 @@ class ConstraintModes(Attachment):
     def roll_back_to(self, _level: int, mark: dict[int | None, bool] | None) -> None:
         """Go back to earlier choices."""
         self._deferred = dict(mark or {})
+
+
+class TableMutex(Attachment):
+    """Marks a block that has run LOCK TABLE, which its client may use to keep others out."""

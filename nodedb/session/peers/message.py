@@ -341,8 +341,10 @@ class BatchBegin(msgspec.Struct, frozen=True, gc=False, array_like=True):
     is_journaled: bool = False
     """The gateway wants a ``BlockNote`` if the batch leaves a block open."""
     ends_in_commit: bool = False
-    """The request has other statements before its COMMIT, whose answers it has to record."""
+    """The request may end in a COMMIT, and has to record the answer up to there."""
     replay: ReplayStep | None = None
+    statement_range: tuple[int, int | None] | None = None
+    """Start and stop of those statements of a simple query that are to run."""
 
 
 class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
@@ -369,6 +371,8 @@ class BatchEnd(msgspec.Struct, frozen=True, gc=False, array_like=True):
     slot_vshard: int | None = None
     """A vshard that the open block has written, so that a slot there adds no group to COMMIT."""
     note: BlockNote | None = None
+    has_rest: bool = False
+    """A simple query has reached the stop of its ``statement_range`` without an error."""
 
 
 class Cancel(msgspec.Struct, frozen=True, gc=False, array_like=True):

@@ -14,7 +14,7 @@ from nodedb.kv.locks.table import ACCESS_SHARE, ROW_EXCLUSIVE, ROW_SHARE
 from nodedb.session import state_parts
 from nodedb.session.context import assignment, holdings
 from nodedb.session.context.api import Result, ResultColumn
-from nodedb.session.context.attachments import Attachment
+from nodedb.session.context.attachments import Attachment, TableMutex
 from nodedb.session.context.prepared import Portal, PreparedStatement
 from nodedb.session.execution import admission, as_of, constraints, cursors, plan_log, preparing
 from nodedb.session.statements import maintenance
@@ -370,6 +370,7 @@ async def _lock_table(
     manager = session.node.transactions
     mode = LOCK_MODES[statement.mode]
     locks = manager.locks
+    session.block.attached.ensure(TableMutex)
     if not session.settings.is_snapshot:
         session.block.attached.ensure(_ExplicitLocks)
     for number, name in enumerate(statement.names):

@@ -336,7 +336,7 @@ async def test_a_session_that_is_terminated_gets_57p01_only_if_it_has_not_commit
             client.begin("COMMIT; SELECT pg_sleep(60)")
             await until(lambda: int(admin.one(READ)) == int(before) + 1, SECONDS, "commit")
             admin.execute(f"SELECT pg_terminate_backend({client.pid})")
-            assert client.last_answers()[-1] == ("E", "40003")
+            assert client.last_answers() == [("C", "COMMIT"), ("E", "57P01")]
 
 
 @simulated(with_schema)

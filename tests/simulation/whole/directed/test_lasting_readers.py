@@ -123,7 +123,7 @@ async def test_readers_go_on_with_their_snapshots_cursors_and_locks(cluster, fai
 
 
 @pytest.mark.every_run
-@pytest.mark.parametrize(("end", "told"), [("COMMIT", "COMMIT"), ("COMMIT; SELECT", "40003")])
+@pytest.mark.parametrize(("end", "told"), [("COMMIT", "COMMIT"), ("COMMIT; SELECT", "SELECT 1")])
 @simulated(start)
 async def test_a_batch_that_may_have_committed_a_reading_block_is_not_run_again(cluster, end, told):
     leader, other, gateway = await roles(cluster)

@@ -8,7 +8,7 @@ import pytest
 
 from nodedb.kv.changes.journal import JOURNAL_PREFIX
 from nodedb.kv.group import DataGroup
-from nodedb.kv.keys import index_prefix, prefix_range
+from nodedb.kv.keys import HOME_REQUEST_STORAGE_ID, index_prefix, prefix_range
 from nodedb.kv.log_commands import KeepChanges
 from nodedb.kv.versions.new_versions import VersionSpaces, put_each
 from nodedb.storage.codecs.long_values import CHUNKS_INDEX_ID
@@ -55,3 +55,11 @@ def test_many_writes_are_noted_as_single_ones_and_collected(seed):
     while together.journal.collect():
         pass
     assert (kept()[1], together.journal.byte_count) == ([], 0)
+
+
+@pytest.mark.parametrize("count", [1, 200])
+def test_the_slot_of_a_request_is_no_row(count):
+    engine = MemoryEngine()
+    slots = index_prefix(HOME_REQUEST_STORAGE_ID, PRIMARY_INDEX_ID)  # That is vshard 1.
+    DataGroup(1, engine).journal.note(2, [(0, slots + bytes([n]), b"x") for n in range(count)])
+    assert engine.space("group1.meta").scan(*prefix_range(JOURNAL_PREFIX), 10) == []

@@ -44,10 +44,10 @@ def test_termination_before_the_leader_answers(
 
 def test_termination_after_the_commit(world: World, client: Client) -> None:
     client.forward(f"BEGIN; {WRITE}")
-    client.begin_there("COMMIT; SELECT pg_sleep(60)")
+    assert client.run("COMMIT; SELECT pg_sleep(60)") == ["C COMMIT"]
     assert world.client(1).rows("SELECT count(*) FROM t") == ["3"]
     terminate(client)
-    assert outcome_of(client) == ["E FATAL 40003"]
+    assert outcome_of(client) == ["E FATAL 57P01"]
 
 
 @pytest.mark.parametrize(

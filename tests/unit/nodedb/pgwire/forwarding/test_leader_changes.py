@@ -371,23 +371,16 @@ def test_settings_of_a_block_chained_behind_another_stay(world: World, client: C
     assert client.rows("SHOW application_name") == ["kept"]
 
 
-@pytest.mark.parametrize(
-    ("rest", "error"),
-    [("COMMIT", f"40001 {CHANGED}"), ("COMMIT; SELECT 1", f"40003 {UNKNOWN}")],
-    ids=["a request", "no request"],
-)
-def test_lost_amid_a_copy_that_may_commit(
-    world: World, client: Client, rest: str, error: str
-) -> None:
+@pytest.mark.parametrize("rest", ["COMMIT", "COMMIT; SELECT 1"])
+def test_lost_amid_a_copy_that_may_commit(world: World, client: Client, rest: str) -> None:
     client.forward("BEGIN; INSERT INTO t VALUES (9, 'nine')")
     assert client.run(f"COPY t FROM STDIN; {rest}") == ["G"]
     client.send(copy_data("3\tthree\n"))
     world.lose(1)
-    if rest == "COMMIT":  # The next leader tells that it has not committed.
-        assert client.take() == []
-        world.elect(3)
-        world.advance(1)
-    assert client.take() == [f"E ERROR {error}", "Z I"]
+    assert client.take() == []
+    world.elect(3)  # The next leader tells that it has not committed.
+    world.advance(1)
+    assert client.take() == [f"E ERROR 40001 {CHANGED}", "Z I"]
     # The rest of what the client sends is no protocol violation.
     assert client.send(copy_data("4\tfour\n"), COPY_DONE) == []
     world.elect(3)

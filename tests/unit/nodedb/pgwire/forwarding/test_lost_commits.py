@@ -34,16 +34,17 @@ ENDINGS = {
 
 @pytest.mark.parametrize("ending", ENDINGS)
 @pytest.mark.parametrize("has_written", [False, True])
-def test_a_pipeline_that_has_committed_is_in_doubt_and_ran_once(world, client, has_written, ending):
+def test_a_pipeline_that_has_committed_ran_once(world, client, has_written, ending):
     client.run("BEGIN")
     client.forward("UPDATE t SET b = b WHERE a = 2" if has_written else "SELECT count(*) FROM t")
     world.upstream.mute()
     answers = client.send(unnamed("UPDATE t SET b = b || '+' WHERE a = 1") + ENDINGS[ending])
-    assert errors(answers + client.answers(40)) == ["ERROR 40003"]
+    told = ["ERROR 40003"] if ending == "commit by query" else []
+    assert errors(answers + client.answers(40)) == told
     assert world.client(1).rows(ROWS) == ["x+", "y"]
 
 
-def test_so_is_a_commit_behind_the_rows_of_a_copy(world, client):
+def test_a_commit_behind_the_rows_of_a_copy_is_in_doubt(world, client):
     client.forward("BEGIN; UPDATE t SET b = b")
     client.send(unnamed("/* app */ COPY t FROM STDIN") + SYNC)
     world.upstream.mute()
@@ -52,7 +53,7 @@ def test_so_is_a_commit_behind_the_rows_of_a_copy(world, client):
     assert world.client(1).rows(ROWS) == ["x", "y", "z"]
 
 
-def test_so_is_a_routine_of_a_pinned_session_that_commits_before_a_begin(world, pinned):
+def test_a_pinned_routine_that_commits_before_a_begin_is_in_doubt(world, pinned):
     world.upstream.mute()
     routine = "DO $$BEGIN INSERT INTO t VALUES (3, 'z'); COMMIT; END$$"
     answers = pinned.send(unnamed(routine, "BEGIN") + SYNC)
@@ -82,19 +83,19 @@ def test_a_gateway_without_its_lease_leaves_it_in_doubt(world, client, last, is_
 
 
 @pytest.mark.parametrize(
-    ("first", "last", "told"),
+    ("first", "last"),
     [
-        ("BEGIN; INSERT INTO t VALUES (3, 'z')", "COMMIT", []),
-        ("BEGIN; INSERT INTO t VALUES (3, 'z')", "SELECT 1; COMMIT", []),
-        ("BEGIN; INSERT INTO t VALUES (3, 'z')", "COMMIT; SELECT 1", ["ERROR 40003"]),
-        ("UPDATE t SET b = b", "INSERT INTO t SELECT 3, 'z'", []),
+        ("BEGIN; INSERT INTO t VALUES (3, 'z')", "COMMIT"),
+        ("BEGIN; INSERT INTO t VALUES (3, 'z')", "SELECT 1; COMMIT"),
+        ("BEGIN; INSERT INTO t VALUES (3, 'z')", "COMMIT; SELECT 1"),
+        ("UPDATE t SET b = b", "INSERT INTO t SELECT 3, 'z'"),
     ],
 )
-def test_an_upstream_that_fails_to_send_reports_no_failure(world, client, first, last, told):
+def test_an_upstream_that_fails_to_send_reports_no_failure(world, client, first, last):
     client.forward(first)
     fail_once(client.upstream_session, "_send")
     answers = client.run(last) or client.answers(40)
-    assert errors(answers) == told
+    assert errors(answers) == []
     assert answers[-1] == "Z I"
     assert world.client(1).rows(ROWS) == ["x", "y", "z"]
 

@@ -7,7 +7,6 @@ from forwarding_world import (
     World,
     bind,
     execute,
-    message,
     parse,
     query,
 )
@@ -194,20 +193,6 @@ def test_a_recorded_commit_keeps_the_sessions_state(world):
     assert got == (["low"], ["p"])
 
 
-def test_a_commit_before_other_messages_is_in_doubt(world):
-    client = world.client()
-    ask(client, parse("SELECT 2", "old"), SYNC)
-    ask(client, "BEGIN")
-    client.forward("UPDATE t SET n = 1 WHERE id = 1")
-    world.upstream.mute()
-    client.send(
-        step("UPDATE t SET n = 2 WHERE id = 2"), step("COMMIT"), message("C", b"Sold\0"), SYNC
-    )
-    fail_over(world)
-    got = client.answers(60)
-    assert got[0].startswith("E ERROR 40003")
-
-
 def test_currval_follows_the_run_that_commits(world):
     client, rival = world.client(), world.client(1)
     ask(rival, "INSERT INTO u VALUES (1, 1)")
@@ -222,7 +207,7 @@ def test_currval_follows_the_run_that_commits(world):
     assert rows(client, "SELECT currval('s')") == rows(client, "SELECT max(id) FROM log")
 
 
-def test_a_commit_that_joins_a_resent_batch_is_in_doubt(world):
+def test_a_commit_that_joins_a_resent_batch_is_settled(world):
     client = world.client()
     ask(client, "BEGIN")
     client.forward("UPDATE t SET n = 1 WHERE id = 1")
@@ -240,7 +225,7 @@ def test_a_commit_that_joins_a_resent_batch_is_in_doubt(world):
     second.transport.is_mute = False
     got = client.answers(60)
     stored = rows(world.client(1), "SELECT n FROM t ORDER BY id")
-    assert (got[0][:13], stored) == ("E ERROR 40003", ["1", "10", "0"])
+    assert (got, stored) == (["1", "2", "C COMMIT", "Z I"], ["1", "10", "0"])
 
 
 def test_a_read_behind_an_advisory_lock_sees_its_last_holder(world):
@@ -386,3 +371,79 @@ def test_a_refused_commit_frees_no_lock_without_a_record(world, monkeypatch, is_
     fail_over(world)
     assert client.answers(60)[0].startswith("E ERROR 40001")
     assert rows(world.client(3), "SELECT note FROM log ORDER BY id") == ["ticket 0"]
+
+
+@pytest.mark.parametrize("is_leader_lost", [True, False])
+@pytest.mark.parametrize(
+    "begin", ["READ COMMITTED", "REPEATABLE READ", "READ COMMITTED; SAVEPOINT a"]
+)
+def test_a_lock_that_a_lost_error_has_released_is_not_claimed(world, begin, is_leader_lost):
+    client, rival, other = world.client(), world.client(1), world.client(1)
+    lock, ticket = (
+        "SELECT FROM t WHERE id = 1 FOR UPDATE",
+        "INSERT INTO log SELECT {}, count(*) FROM log",
+    )
+    ask(other, "BEGIN; SELECT FROM t WHERE id = 3 FOR UPDATE")
+    level, _, savepoint = begin.partition(";")
+    ask(client, f"BEGIN ISOLATION LEVEL {level}")
+    client.forward("UPDATE t SET n = 1 WHERE id = 2")
+    client.forward(f"{savepoint}; {lock}")
+    ask(client, ticket.format(1))
+    world.upstream.mute()
+    client.send(query("SELECT FROM t WHERE id = 3 FOR UPDATE NOWAIT"))
+    has_had_lock = ask(rival, f"BEGIN; {lock} NOWAIT; {ticket.format(2)}; COMMIT")[-2] == "C COMMIT"
+    ask(other, "ROLLBACK")
+    if is_leader_lost:
+        fail_over(world)
+    else:
+        client.upstream_session.abort("the stream breaks")
+        world.upstream.transport.is_mute = False
+    client.answers(60)
+    ask(client, "COMMIT")
+    assert rows(world.client(3), "SELECT id FROM log") == ["2" if has_had_lock else "1"]
+
+
+def test_a_block_goes_on_after_an_error_has_released_a_lock(world):
+    client = world.client()
+    ask(client, "BEGIN")
+    client.forward("UPDATE t SET n = 1 WHERE id = 1")
+    for text in ("SAVEPOINT a", "UPDATE t SET n = 2 WHERE id = 2", "SELECT 1 / 0", "ROLLBACK TO a"):
+        ask(client, text)
+    assert ask(world.client(1), "UPDATE t SET n = 5 WHERE id = 2")[0] == "C UPDATE 1"
+    fail_over(world)
+    assert ask(client, "COMMIT")[0] == "C COMMIT"
+    assert rows(world.client(3), "SELECT n FROM t ORDER BY id") == ["1", "5", "0"]
+
+
+@pytest.mark.parametrize("ddl", ["SELECT 1", "CREATE TEMP TABLE x ()", "CREATE TABLE x ()"])
+def test_a_block_does_not_go_on_without_its_table_lock(world, ddl):
+    client = world.client()
+    ask(client, "BEGIN")
+    client.forward("UPDATE t SET n = 1 WHERE id = 2")
+    ask(client, ddl)
+    ask(client, "LOCK TABLE u IN EXCLUSIVE MODE")
+    fail_over(world)
+    world.advance(8)
+    assert ask(client, "COMMIT")[0].startswith("E ERROR 40001")
+
+
+def test_a_client_behind_a_flush_is_closed_when_it_loses_its_advisory_lock(world):
+    client = world.client()
+    ask(client, "BEGIN")
+    client.forward("UPDATE t SET n = 1 WHERE id = 2")
+    ask(client, "SELECT pg_advisory_xact_lock(7), pg_export_snapshot()")
+    client.send(step("SELECT 1"), FLUSH)
+    client.upstream_session.abort("the stream breaks")
+    world.advance(10)
+    assert ([each[:13] for each in client.take()], client.is_closed) == (["E FATAL 57P01"], True)
+
+
+def test_a_pause_behind_a_flush_has_no_time_limit(world):
+    client = world.client()
+    ask(client, "SET statement_timeout = 500")
+    ask(client, "BEGIN")
+    client.forward("UPDATE t SET n = 1 WHERE id = 2")
+    client.send(step("SELECT 1"), FLUSH)
+    fail_over(world)
+    world.advance(10)
+    assert ask(client, step("COMMIT"), SYNC)[-2:] == ["C COMMIT", "Z I"]

@@ -244,21 +244,12 @@ def test_a_commit_that_ends_a_batch_is_a_request(
     assert client.rows("SELECT b FROM t ORDER BY a") == ["x!", "y", "z"]
 
 
-def test_it_is_none_in_a_block_without_a_journal(world: World, client: Client) -> None:
+def test_it_is_one_in_a_block_without_a_journal(world: World, client: Client) -> None:
     client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
     client.have_effect()
     answers = lose_behind(world, client, query(f"{APPEND}; COMMIT"))
-    assert answers == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
+    assert answers == ["C UPDATE 1", "C COMMIT", "Z I"]
     assert client.rows("SELECT b FROM t ORDER BY a") == ["x!", "y", "z"]
-
-
-@pytest.mark.parametrize(
-    "text", [f"{APPEND}; COMMIT; SELECT 1", "COMMIT; SET application_name = 'x'"]
-)
-def test_what_is_no_request(world: World, client: Client, text: str) -> None:
-    client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
-    assert lose_behind(world, client, query(text)) == [f"E ERROR 40003 {UNKNOWN}", "Z I"]
-    assert client.rows("SELECT count(*) FROM t") == ["3"]
 
 
 def test_a_request_notifies_once(world: World, client: Client) -> None:

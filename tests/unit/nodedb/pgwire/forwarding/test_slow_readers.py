@@ -69,7 +69,7 @@ def test_a_short_answer_that_cannot_be_written_closes_the_connection(world, clie
     client.forward("BEGIN; INSERT INTO t VALUES (3, 'z')")
     client.forward("SELECT 1")
     fail_next_write(client)
-    answers = client.run("SELECT 1; COMMIT; SELECT 'x'")  # No request: it is sent at once.
+    answers = client.run("SELECT 1; SELECT 'x'")  # It is sent at once.
     assert not [each for each in answers if each.startswith("E")]
     assert client.is_closed
 

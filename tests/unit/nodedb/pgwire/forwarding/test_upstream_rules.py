@@ -6,7 +6,7 @@ The test plays the gateway where the rule is the upstream's. ``tests/cluster`` h
 from __future__ import annotations
 
 import pytest
-from forwarding_world import World, query
+from forwarding_world import World, message, query
 from msgspec.structs import replace
 
 from nodedb.pgwire.forwarded_session import ForwardedSession
@@ -134,7 +134,9 @@ def what_was_taken_for_a_read_commits_nothing(world):
 def a_batch_that_leaves_a_failed_block_is_not_repeated(world):
     client = world.client()
     assert client.forward("BEGIN; UPDATE t SET b = 'z'; SELECT a / 0 FROM t")[-1] == "Z E"
-    client.begin_there("ROLLBACK; UPDATE t SET b = b || '!'; COMMIT; SELECT pg_sleep(0.1)")
+    # Behind another message, the gateway does not cut the query.
+    text = "ROLLBACK; UPDATE t SET b = b || '!'; COMMIT; SELECT pg_sleep(0.1)"
+    client.begin_there(message("C", b"Sabsent\0"), text)
     world.lose(1)
     world.elect(2)
     client.answers()
