@@ -13,18 +13,22 @@ import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from threading import Event
 from types import SimpleNamespace
 
 import psycopg
 
+from bench.tpcc.client import Client as Terminal
 from tests.histories.clients import Client, Record
 from tests.histories.nemesis import plant
 from tests.histories.patient import summary
 from tests.histories.patient.history import Outage
 from tests.histories.patient.schema import CLIENTS_MAX
+from tests.histories.patient.tpcc import PatientTerminals
 from tests.histories.patient.workload import Patient
 from tests.lib.cluster_process import (
     READY_SECONDS,
@@ -35,6 +39,7 @@ from tests.lib.cluster_process import (
     wait_sparingly,
 )
 from tests.lib.machine_process import stopped
+from tests.lib.node_process import NodeProcess
 
 VICTIM = 2
 """Its place in the seed list."""
@@ -49,6 +54,8 @@ class Ordeal:
     freezes: int = 0
     partitions: int = 0
     clients: int = 16
+    terminals: int = 0
+    by_tenant: bool = False
     hold: float = 6.0
     distribution: str = "auto"
     strict: bool = False
@@ -151,13 +158,39 @@ async def _load(cluster: ClusterProcess, workload: Patient, ordeal: Ordeal) -> l
         await owner.until_done(f"SET nodedb.distribution = '{ordeal.distribution}'")
         for statement in workload.definitions():
             await owner.until_done(statement)
-        striking = asyncio.create_task(asyncio.to_thread(striker.run))
-        try:
-            await asyncio.gather(striking, *map(work, range(ordeal.clients)))
-        finally:
-            striker.is_over.set()
+        with _terminals_at(living.nodes, ordeal) as findings:
+            striking = asyncio.create_task(asyncio.to_thread(striker.run))
+            try:
+                await asyncio.gather(striking, *map(work, range(ordeal.clients)))
+            finally:
+                striker.is_over.set()
         await workload.finish(owner)
-    return workload.findings() + record.surprises
+    return workload.findings() + record.surprises + findings
+
+
+@contextlib.contextmanager
+def _terminals_at(nodes: list[NodeProcess], ordeal: Ordeal) -> Iterator[list[str]]:
+    """Run TPC-C meanwhile. The list has its findings afterwards."""
+    findings: list[str] = []
+    if not ordeal.terminals:
+        yield findings
+        return
+    connects = [partial(Terminal, node.host, node.port, "nodedb") for node in nodes]
+    terminals, is_over = (
+        PatientTerminals(connects, ordeal.seed, by_tenant=ordeal.by_tenant),
+        Event(),
+    )
+    with ThreadPoolExecutor(ordeal.terminals) as threads:
+        working = [threads.submit(terminals.work, n, is_over) for n in range(ordeal.terminals)]
+        try:
+            yield findings
+        finally:
+            is_over.set()
+    for each in working:
+        each.result()
+    errors = terminals.errors()
+    print(f"TPC-C: {len(terminals.outcomes)} transactions, {len(errors)} errors", *errors, sep="\n")
+    findings += terminals.finish() + (errors if ordeal.strict else [])
 
 
 def run_ordeal(ordeal: Ordeal) -> tuple[Patient, list[str]]:
@@ -185,6 +218,8 @@ def main() -> int:
     parser.add_argument("--freezes", type=int, default=0, help="SIGSTOP, then SIGCONT")
     parser.add_argument("--partitions", type=int, default=0, help="cuts from both other nodes")
     parser.add_argument("--clients", type=int, default=Ordeal.clients)
+    parser.add_argument("--terminals", type=int, default=0, help="further clients, of TPC-C")
+    parser.add_argument("--by-tenant", action="store_true", help="shard TPC-C by warehouse")
     parser.add_argument(
         "--hold", type=float, default=Ordeal.hold, help="seconds that a fault lasts"
     )

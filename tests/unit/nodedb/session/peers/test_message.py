@@ -29,12 +29,12 @@ EARLIER_HEX = (
 GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
     (f.DATA, None, b"abc", "4400000000616263"),
     (f.PART, None, b"abc", "5400000000616263"),
-    (f.BATCH, f.BatchBegin(3), b"Q", "42000000109e03c0c000c0a0c000c2c40000c2c2c051"),
+    (f.BATCH, f.BatchBegin(3), b"Q", "42000000119f03c0c000c0a0c000c2c40000c2c2c0c051"),
     (
         f.BATCH,
         f.BatchBegin(3, STATE, f.BlockState(9, has_snapshot=True), 250),
         b"",
-        f"42{len(STATE_HEX) // 2 + 21:08x}9e03{STATE_HEX}9509c390c0c0ccfac0a0c000c2c40000c2c2c0",
+        f"42{len(STATE_HEX) // 2 + 22:08x}9f03{STATE_HEX}9509c390c0c0ccfac0a0c000c2c40000c2c2c0c0",
     ),
     (f.CANCEL, f.Cancel("why"), b"", "580000000591a3776879"),
     (f.PING, None, b"", "5000000000"),
@@ -50,7 +50,7 @@ GOLDEN: list[tuple[int, f.Header | None, bytes, str]] = [
         f.END,
         f.BatchEnd(3, "I", None, 4, 5, ""),
         b"C",
-        "450000000e9c03a149c00405a0c0c290c0c0c043",
+        "450000000f9d03a149c00405a0c0c290c0c0c0c243",
     ),
     (f.REFUSED, f.RefusalHeader("no"), b"", "520000000794a26e6fc2c2c2"),
     (f.LOG, f.LogPart("l", 20, is_last=True), b"x", "4c0000000593a16c14c378"),
