@@ -32,7 +32,7 @@ class HandedRows(msgspec.Struct, frozen=True, array_like=True, tag=1):
     states: list[RowLockState]
 
 
-class HandedHolder(msgspec.Struct, frozen=True, array_like=True, tag=2):
+class HandedHolder(msgspec.Struct, frozen=True, array_like=True, omit_defaults=True, tag=2):
     """A ``nodedb.kv.leader.holders.Holder`` without its rows."""
 
     transaction_id: int
@@ -46,6 +46,7 @@ class HandedHolder(msgspec.Struct, frozen=True, array_like=True, tag=2):
     staged_vshards: list[int]
     chunk_count: int
     departures: KeyDepartures | None
+    former_lease: int = 0
 
 
 class HandedLeftKeys(msgspec.Struct, frozen=True, array_like=True, tag=3):

@@ -175,7 +175,9 @@ def _terminals_at(nodes: list[NodeProcess], ordeal: Ordeal) -> Iterator[list[str
     if not ordeal.terminals:
         yield findings
         return
-    connects = [partial(Terminal, node.host, node.port, "nodedb") for node in nodes]
+    with nodes[0].connect() as connection:
+        connection.execute("CREATE DATABASE tpcc")
+    connects = [partial(Terminal, node.host, node.port, "tpcc") for node in nodes]
     terminals, is_over = (
         PatientTerminals(connects, ordeal.seed, by_tenant=ordeal.by_tenant),
         Event(),

@@ -68,6 +68,7 @@ def packed_rest(holders: Holders) -> Iterator[ParcelItem]:
             staged_vshards=sorted(holder.staged_vshards),
             chunk_count=holder.chunk_count,
             departures=holder.departures,
+            former_lease=holder.former_lease,
         )
     left = holders.left_keys.in_order()
     for at in range(0, len(left), PARCEL_KEYS):
@@ -119,7 +120,7 @@ def unpack(handed: HandedLocks, holders: Holders) -> None:
         holder.wait_number, holder.wait_version = each.wait_number, each.wait_version
         holder.is_wanted, holder.departures = each.is_wanted, each.departures
         holder.vshards, holder.staged_vshards = set(each.vshards), frozenset(each.staged_vshards)
-        holder.chunk_count = each.chunk_count
+        holder.chunk_count, holder.former_lease = each.chunk_count, each.former_lease
         rows = handed.rows.pop(each.lock_lease, LeaseRows())
         holder.numbers = rows.numbers
         if rows.spilled is not None:

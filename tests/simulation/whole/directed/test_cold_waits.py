@@ -85,6 +85,7 @@ async def roles(cluster, table: str):
     await cluster.ready()
     await cluster.nodes[0].query(f"UPDATE {table} SET n = 0")
     leader = await cluster.leader((await routing(cluster, table))[1])
+    await leader.query("CHECKPOINT")  # Rows that an earlier case has moved have no pages yet.
     return leader, next((node for node in cluster.nodes if node is not leader), leader)
 
 

@@ -1,5 +1,7 @@
 """A block that runs again gives only what one server could have given, or an error."""
 
+from functools import partial
+
 import pytest
 from forwarding_world import (
     FLUSH,
@@ -13,6 +15,7 @@ from forwarding_world import (
 
 from nodedb.kv.log_commands import Outcome, RowWrites
 from nodedb.kv.requests import request as r
+from nodedb.pgwire.repeated_block import RepeatedBlock
 from nodedb.runtime.errors import LeaderChanged
 from nodedb.runtime.waiter import Waiter
 from sql.errors import DiskFull
@@ -447,3 +450,28 @@ def test_a_pause_behind_a_flush_has_no_time_limit(world):
     fail_over(world)
     world.advance(10)
     assert ask(client, step("COMMIT"), SYNC)[-2:] == ["C COMMIT", "Z I"]
+
+
+def test_claimed_locks_travel_with_the_lead_until_their_heir_comes(world, monkeypatch):
+    client, is_due, start = world.client(), Waiter(), RepeatedBlock.start
+
+    async def start_late(repeated):
+        await is_due
+        await start(repeated)
+
+    monkeypatch.setattr(RepeatedBlock, "start", start_late)
+    ask(client, "BEGIN")
+    client.forward("UPDATE t SET n = 1 WHERE id = 1")
+    fail_over(world)
+    assert (
+        ask(world.client(3), "SELECT FROM t WHERE id = 1 FOR UPDATE NOWAIT")[-2][:13]
+        == "E ERROR 55P03"
+    )
+    old, new = world.servers[2], world.gateway
+    transfer = partial(old.replicator.transfer_leadership, 1, 2)
+    old.groups.leaseholders[1].hand_over.begin(2, transfer, bool, bool, lambda: True)
+    new.links.may_campaign = True
+    world.wait_for(lambda: new.leads(1))
+    world.elect(2)
+    is_due.set_result(None)
+    assert ask(client, "COMMIT") == ["C COMMIT", "Z I"]
