@@ -343,6 +343,12 @@ class EndEpoch(_Strict, frozen=True, tag=31):
     epoch: int
 
 
+class ChangeKeys(_Strict, frozen=True, tag=41):
+    """An epoch is about to update a primary key (``nodedb.txn.groups.key_changes``)."""
+
+    epoch: int
+
+
 # Notifications; the host applies them (``nodedb.kv.metadata.notification_order``)
 
 
@@ -487,6 +493,7 @@ Command = Union[
     ForgetDecisions,
     BeginEpoch,
     EndEpoch,
+    ChangeKeys,
     Announce,
     SettleTicket,
     ChangeSlot,

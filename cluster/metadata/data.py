@@ -106,12 +106,14 @@ class TokenRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
     changed_at: int
 
 
-class EpochRecord(msgspec.Struct, frozen=True, gc=False, array_like=True):
+class EpochRecord(msgspec.Struct, frozen=True, gc=False, array_like=True, omit_defaults=True):
     """The epoch in which one run of a process coordinates transactions."""
 
     epoch: int
     node_id: int
     incarnation: int
+    keeps_keys: bool = False
+    """It updates no primary key before ``ChangeKeys`` has cleared this."""
 
 
 class _Saved(msgspec.Struct, frozen=True, array_like=True):
@@ -227,6 +229,8 @@ class ClusterData:
         self.live_epochs: dict[int, EpochRecord] = {}
         """The same, by epoch."""
         self.epochs_version = 0
+        self.keys_lost_at = 0
+        """The last end of an epoch that may have updated primary keys, or a later index."""
         self.catalog_order = CatalogOrder()
         self.slots: dict[str, ReplicationSlot] = {}
         self.slots_version = 0
@@ -294,6 +298,7 @@ class ClusterData:
             raise DamagedState(f"the cluster state cannot be read: {error}") from error
         for name in _MARKED:
             setattr(self, name, getattr(saved, name))
+        self.keys_lost_at = saved.epochs_version
         self.nodes = {node.node_id: node for node in saved.nodes}
         self.removed = dict(saved.removed)
         self.groups = {group.group_id: group for group in saved.groups}

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from msgspec.structs import replace
+
+from cluster import features
 from cluster.metadata.data import FIRST_EPOCH, ClusterData, EpochRecord
 from cluster.metadata.outcome import APPLIED, CommandRefused, Outcome
 
 if TYPE_CHECKING:
-    from cluster.metadata.command import BeginEpoch, EndEpoch
+    from cluster.metadata.command import BeginEpoch, ChangeKeys, EndEpoch
 
 
 def note_switch(data: ClusterData, index: int) -> None:
     """Record the entry from which on the cluster uses epochs, if it is the one just applied."""
     if not data.epochs_version and data.is_distributed:
-        data.epochs_version = index
+        data.epochs_version = data.keys_lost_at = index
 
 
 def begin(data: ClusterData, command: BeginEpoch, index: int) -> Outcome:
@@ -28,8 +31,9 @@ def begin(data: ClusterData, command: BeginEpoch, index: int) -> Outcome:
     if known is not None:
         if known.incarnation >= command.incarnation:
             return APPLIED
-        del data.live_epochs[known.epoch]
-    record = EpochRecord(FIRST_EPOCH + index, node_id, command.incarnation)
+        _end(data, known, index)
+    keeps_keys = features.RECOVERED_BLOCKS.is_active(data.cluster_version)
+    record = EpochRecord(FIRST_EPOCH + index, node_id, command.incarnation, keeps_keys)
     data.epochs[node_id] = data.live_epochs[record.epoch] = record
     data.epochs_version = index
     return APPLIED
@@ -37,10 +41,24 @@ def begin(data: ClusterData, command: BeginEpoch, index: int) -> Outcome:
 
 def end(data: ClusterData, command: EndEpoch, index: int) -> Outcome:
     """End an epoch, unless it has ended already."""
-    record = data.live_epochs.pop(command.epoch, None)
-    if record is not None:
+    if (record := data.live_epochs.get(command.epoch)) is not None:
+        _end(data, record, index)
         del data.epochs[record.node_id]
-        data.epochs_version = index
+    return APPLIED
+
+
+def _end(data: ClusterData, record: EpochRecord, index: int) -> None:
+    del data.live_epochs[record.epoch]
+    data.epochs_version = index
+    if not record.keeps_keys:
+        data.keys_lost_at = index
+
+
+def change_keys(data: ClusterData, command: ChangeKeys) -> Outcome:
+    """Note that an epoch may update primary keys from now on."""
+    if (record := data.live_epochs.get(command.epoch)) is not None:
+        record = replace(record, keeps_keys=False)
+        data.epochs[record.node_id] = data.live_epochs[record.epoch] = record
     return APPLIED
 
 

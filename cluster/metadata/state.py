@@ -36,6 +36,7 @@ from cluster.metadata.command import (
     CatalogCommand,
     CatalogFence,
     CaTrustChange,
+    ChangeKeys,
     ChangeOver,
     ChangeSlot,
     ClusterVersionBump,
@@ -157,6 +158,8 @@ class ClusterState(ClusterData):
                 return epochs.begin(self, command, index)
             case EndEpoch():
                 return epochs.end(self, command, index)
+            case ChangeKeys():
+                return epochs.change_keys(self, command)
             case Announce():
                 return epochs.require_live(self, command.epoch)
             case SettleTicket():

@@ -87,7 +87,8 @@ class DataGroups:
             self._replicator.now,
             send=self.calls.requests.send,
         )
-        liveness, key_changes = member.liveness, KeyChanges(coordinator)
+        liveness = member.liveness
+        key_changes = KeyChanges(coordinator, liveness.announce_key_changes)
         self._key_calls = KeyChangeCalls(liveness, metadata, key_changes)
         self._room_calls = RoomCalls(liveness, metadata, self._replicator, coordinator)
         self._batches = BatchedTimestamps(self.timestamps, coordinator, transactions.timers)

@@ -2,9 +2,12 @@
 
 A leader knows the new keys of rows only since its term began or their vshard arrived
 (``nodedb.kv.left_keys``). If an older statement finds a row changed, it cannot tell an update or a
-deletion from a change of the key. It then asks all processes. It goes on if none has changed a key
+deletion from a change of the key. It then asks the processes. It goes on if none has changed a key
 of the table since its snapshot, and no epoch has ended that might have. Otherwise it asks the
 groups that had the vshard, and gets 40001 if any leader's record is incomplete.
+
+Before its first such commit, an epoch says so in the metadata log. The others are not asked, and
+their end leaves no doubt. So a statement that waits across a crash usually goes on at once.
 """
 
 from __future__ import annotations
@@ -13,7 +16,7 @@ from collections import Counter, OrderedDict
 from typing import TYPE_CHECKING, Final
 
 if TYPE_CHECKING:
-    from collections.abc import Collection
+    from collections.abc import Awaitable, Callable, Collection
 
     from nodedb.txn.groups.coordinator import Coordinator
 
@@ -25,7 +28,9 @@ ANY_TABLE: Final = b""
 class KeyChanges:
     """The key changes of one process. A table is named by the prefix of its rows."""
 
-    def __init__(self, leaders: Coordinator) -> None:
+    def __init__(self, leaders: Coordinator, announce: Callable[[int], Awaitable[None]]) -> None:
+        self.announce = announce
+        """Has to be awaited with a transaction's epoch before it commits a change."""
         self._leaders = leaders
         self._committing: Counter[bytes] = Counter()
         self._last: OrderedDict[bytes, int] = OrderedDict()

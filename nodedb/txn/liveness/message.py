@@ -46,6 +46,12 @@ class ProbeEpoch(_LivenessMessage, frozen=True, tag=6):
     index: int
 
 
+class AnnounceKeyChanges(_LivenessMessage, frozen=True, tag=7):
+    """To the leader: log that this epoch is about to update a primary key."""
+
+    epoch: int
+
+
 class LivenessReply(msgspec.Struct, frozen=True, gc=False, array_like=True):
     """The reply to every request above. Only the fields that the request asks for are set."""
 
@@ -55,7 +61,9 @@ class LivenessReply(msgspec.Struct, frozen=True, gc=False, array_like=True):
     oldest_snapshot: int = 0
 
 
-LivenessRequest = Union[RenewLease, Resign, SuspectEpoch, AwaitApplied, AskHorizon, ProbeEpoch]
+LivenessRequest = Union[
+    RenewLease, Resign, SuspectEpoch, AwaitApplied, AskHorizon, ProbeEpoch, AnnounceKeyChanges
+]
 encode: Final = msgspec.msgpack.Encoder().encode
 requests: Final[msgspec.msgpack.Decoder[LivenessRequest]] = msgspec.msgpack.Decoder(LivenessRequest)
 replies: Final = msgspec.msgpack.Decoder(LivenessReply)

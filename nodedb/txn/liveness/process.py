@@ -18,7 +18,7 @@ import math
 from functools import partial
 from typing import TYPE_CHECKING, Final, assert_never
 
-from cluster.metadata.command import EndEpoch
+from cluster.metadata.command import ChangeKeys, EndEpoch
 from cluster.transport.api import CallUnanswered, RemoteError, TransportError
 from cluster.transport.methods import LIVENESS
 from nodedb.runtime.errors import LeaderChanged
@@ -336,6 +336,12 @@ class Liveness:
         """Return the oldest timestamp at which any live process reads. Raises 57P03."""
         return (await self._ask_server(m.AskHorizon(), HORIZON_SECONDS)).oldest_snapshot
 
+    async def announce_key_changes(self, epoch: int) -> None:
+        """Have the log say that an epoch updates primary keys, unless it does. Raises 57P03."""
+        record = self._host.cluster.live_epochs.get(epoch)
+        if record is not None and record.keeps_keys:
+            await self._ask_server(m.AnnounceKeyChanges(epoch), CALL_SECONDS)
+
     def suspect(self, epoch: int) -> None:
         """Tell the leader that an epoch is awaited. The leader ends it if its process is silent."""
         is_due = self._now() > self._suspected_at.get(epoch, -math.inf) + PATIENCE_SECONDS
@@ -426,6 +432,8 @@ class Liveness:
                 reply = await server.renew(node_id, request.incarnation)
             case m.Resign():
                 await self._host.propose(EndEpoch(request.epoch))
+            case m.AnnounceKeyChanges():
+                await self._host.propose(ChangeKeys(request.epoch))
             case m.SuspectEpoch():
                 server.suspect(request.epoch, is_awaited=True)
             case m.AwaitApplied():

@@ -262,6 +262,8 @@ async def _commit_by_requests(
     """Commit, and remember meanwhile in which tables rows change their keys."""
     changes, moves = router.key_changes, transaction.buffer.moves
     tables = sorted({move.key[: PREFIX.size] for move in moves})
+    if tables:
+        await changes.announce(transaction.epoch)
     changes.begin(tables)
     try:
         return await _commit_in_groups(router, transaction, catalog_change)

@@ -1,4 +1,4 @@
-"""Asks all processes whether they have updated primary keys (``nodedb.txn.groups.key_changes``)."""
+"""Asks the processes whether they have updated primary keys (``nodedb.txn.groups.key_changes``)."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import msgspec
 from cluster.transport.api import RemoteError
 from cluster.transport.methods import CHANGED_KEYS, CHANGED_KEYS_HERE
 from nodedb.runtime.errors import LeaderChanged
+from nodedb.txn.liveness.calls import started
 
 if TYPE_CHECKING:
     from cluster.metadata.state import ClusterState
@@ -30,7 +31,7 @@ class KeyChangeCalls:
         self._liveness = liveness
         self._metadata = metadata
         self._changes = changes
-        self._epochs_version = 0
+        self._keys_lost_at = 0
 
     def attach(self) -> None:
         """Start; called when distributed coordination begins."""
@@ -40,8 +41,8 @@ class KeyChangeCalls:
         self._follow_epochs(self._metadata.cluster)
 
     def _follow_epochs(self, cluster: ClusterState) -> None:
-        if cluster.epochs_version != self._epochs_version:
-            self._epochs_version = cluster.epochs_version
+        if cluster.keys_lost_at != self._keys_lost_at:
+            self._keys_lost_at = cluster.keys_lost_at
             self._changes.note_unknown()
 
     async def ask(self, table: bytes, since: int) -> bool:
@@ -50,12 +51,17 @@ class KeyChangeCalls:
         return await self._liveness.ask_leader(CHANGED_KEYS, question) == _PERHAPS
 
     async def _ask_round(self, node_id: int, epoch: int, question: bytes) -> bytes:
+        asked = [
+            started(self._liveness.ask(each.node_id, CHANGED_KEYS_HERE, question, as_leader=True))
+            for each in self._metadata.cluster.live_epochs.values()
+            if not each.keeps_keys
+        ]
         try:
-            answers = await self._liveness.ask_all(CHANGED_KEYS_HERE, question, as_leader=True)
+            answers = [await each for each in asked]
         except LeaderChanged as error:
             raise RemoteError("", error.message) from error
         # Check this process again last, to account for epochs that have ended meanwhile.
-        return _PERHAPS if any(answers.values()) else await self._answer(node_id, epoch, question)
+        return _PERHAPS if any(answers) else await self._answer(node_id, epoch, question)
 
     async def _answer(self, _node_id: int, _epoch: int, question: bytes) -> bytes:
         return _PERHAPS if self._changes.may_have_changed(*_questions.decode(question)) else _NO

@@ -314,3 +314,36 @@ async def commit_amid_kills(world, text: str, forwarding: str) -> None:
 def test_a_commit_in_flight_has_a_known_outcome(ddl, forwarding) -> None:
     text = f"INSERT INTO items (kind) VALUES ('{{name}}'); {ddl} COMMIT"
     simulate(commit_amid_kills, text, forwarding)
+
+
+async def wait_across_the_failure(world, change: str) -> tuple[str, float]:
+    _, leader, (first, second) = await _start(world)
+    staying = {"nodedb.forwarding": "off"}
+    holder, waiter = [await each.connect(server_settings=staying) for each in (first, second)]
+    await holder.execute("BEGIN; SELECT FROM counters WHERE id = 1 FOR UPDATE")
+    async with leader.session() as changer:
+        await changer.execute(f"BEGIN; {change}")
+        text = "UPDATE counters SET n = n + 1 WHERE id + 0 IN (1, 2, 1002)"
+        waiting = asyncio.create_task(outcome(waiter, text))
+        await asyncio.sleep(0.5)
+        await changer.execute("COMMIT")
+    leader.kill()
+    began = world.now
+    await holder.execute("COMMIT")
+    return await waiting, world.now - began
+
+
+async def goes_on_beside_an_update(world) -> None:
+    told, seconds = await wait_across_the_failure(world, "UPDATE counters SET n = 5 WHERE id = 2")
+    assert told == "UPDATE 2"
+    assert seconds < 2, "it has waited for the end of the epoch"
+
+
+async def fails_beside_a_new_key(world) -> None:
+    told, _ = await wait_across_the_failure(world, "UPDATE counters SET id = 1002 WHERE id = 2")
+    assert told in ("40001", "UPDATE 2")
+
+
+@pytest.mark.parametrize("scenario", [goes_on_beside_an_update, fails_beside_a_new_key])
+def test_a_statement_that_waits_across_the_failure_misses_no_row(scenario) -> None:
+    simulate(scenario)

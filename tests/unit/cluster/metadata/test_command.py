@@ -16,6 +16,7 @@ from cluster.metadata.command import (
     CatalogCommand,
     CatalogFence,
     CaTrustChange,
+    ChangeKeys,
     ChangeOver,
     ChangeSlot,
     CloseTicket,
@@ -111,6 +112,7 @@ GOLDEN: list[tuple[Command, str]] = [
     (ForgetDecisions((1, 300)), "0292199201cd012c"),
     (BeginEpoch(3, 2), "02931e0302"),
     (EndEpoch(9), "02921f09"),
+    (ChangeKeys(9), "02922909"),
     (
         Announce(
             9,
@@ -163,7 +165,7 @@ def test_every_command_has_golden_bytes_and_a_tag_of_its_own() -> None:
     classes = Command.__args__  # type: ignore[attr-defined]
     assert {type(command) for command, _ in GOLDEN} == set(classes)
     tags = [cls.__struct_config__.tag for cls in classes]
-    assert sorted(tags) == [*range(1, 18), *range(22, 32), 39, 40, 60, 61, 62, 90, 100, 101], (
+    assert sorted(tags) == [*range(1, 18), *range(22, 32), 39, 40, 41, 60, 61, 62, 90, 100, 101], (
         "18 to 21 are retired"
     )
 
