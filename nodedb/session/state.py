@@ -306,8 +306,8 @@ async def take_acquired(session: SessionContext, acquired: AcquiredState) -> boo
     return not (acquired.advisory_locks and liveness.has_ended(acquired.epoch))
 
 
-def take_recorded(session: SessionContext, record: Recorded) -> None:
-    """Give a session the state that the commit of its request has left."""
+def take_recorded(session: SessionContext, record: Recorded, *, is_told: bool = True) -> None:
+    """Give a session the state that its request has committed, which its client may not know."""
     settings = session.settings
     if record.sequences is not None:
         session.sequence_values.restore(record.sequences)
@@ -315,4 +315,5 @@ def take_recorded(session: SessionContext, record: Recorded) -> None:
         _take_rest(session, record.rest, {})
     settings.end_transaction(committed=True)
     if record.variables is not None:
-        settings.restore(msgspec.structs.replace(settings.export(), session=record.variables))
+        variables = msgspec.structs.replace(settings.export(), session=record.variables)
+        settings.restore(variables, is_told=is_told)

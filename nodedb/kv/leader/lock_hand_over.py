@@ -254,7 +254,7 @@ class HandOverAttempt:
     def _remainder(self) -> Iterator[ParcelItem]:
         holders = self._state.holders
         for holder in holders:
-            if holder not in self._sent:
+            if holder not in self._sent or holder.former_lease:  # It has a new lock lease.
                 yield from packed_rows(holders, holder)
             elif isinstance(key := self._sent[holder], bytes):
                 yield packed_row(holders, holder, key)

@@ -47,6 +47,7 @@ _ANSWERED_ALONE: Final = frozenset(b"QFS")
 _QUERY_OFFSET: Final = 5
 _SYNC: Final = b"S\0\0\0\x04"
 _PARSE: Final = ord("P")
+_CLOSE: Final = ord("C")
 _FLUSH: Final = ord("H")
 _TERMINATE: Final = ord("X")
 _EXECUTING: Final = frozenset(b"EQF")
@@ -98,6 +99,8 @@ class ClientBatch:
         """What its Parse messages brought."""
         self.named: dict[str, tuple[str, tuple[int, ...]]] = {}
         """The text and the parameters' OIDs of the last Parse message for each statement name."""
+        self.closed_names: list[str] = []
+        """The prepared statements that its Close messages name."""
         self.kept: list[bytes] = []
         self.is_kept = True
         self.is_simple = False
@@ -133,6 +136,10 @@ class ClientBatch:
             self.is_closed = self.is_simple = True
         elif tag == _PARSE:
             self._note_raw_parse(raw)
+        elif tag == _CLOSE and raw[_QUERY_OFFSET:].startswith(b"S"):
+            name = raw[_QUERY_OFFSET + 1 : -1].decode(errors="replace")
+            self.named.pop(name, None)
+            self.closed_names.append(name)
         if tag in _EXECUTING:
             self.statements = None  # They may have been worked out before a COPY, or at a loss.
         self._kept_bytes += len(raw)
@@ -203,7 +210,7 @@ class ClientBatch:
         """Note that its answer begins again."""
         self.is_unasked = self.is_clients_turn
         self._unanswered_flushes, self.relayed_digest = self._flush_count, None
-        self.earlier_bytes = self.relayed_bytes
+        self.earlier_bytes, self.is_skipping = self.relayed_bytes, False
 
     def skip_to_sync(self) -> None:
         """Note that the remote side skips to the next Sync, so a Query does not end the batch."""

@@ -20,12 +20,10 @@ if TYPE_CHECKING:
     from nodedb.session.context.context import SessionContext
     from sql.ast.utility import Statement
 
-PARSED_CHARACTERS_MAX: Final = 2048
-"""A longer text is not parsed merely because it begins with a comment."""
 _ENDING: Final = r"(?:commit|end|rollback|abort)\b"
 _FIRST_WORD: Final = re.compile(rf"\s*(?:{_ENDING}|/\*|--)", re.IGNORECASE)
-_LONE_ROLLBACK: Final = re.compile(r"\s*(?:rollback|abort)[\w\s\"]*;?\s*$", re.IGNORECASE)
-_ANY_STATEMENT: Final = re.compile(rf"(?:^|[;\r\n]|\*/)[ \t]*{_ENDING}", re.IGNORECASE)
+_LONE_ROLLBACK: Final = re.compile(r"\s*(?:rollback|abort)[\w\s\"]*+;?\s*+$", re.IGNORECASE)
+_ANY_STATEMENT: Final = re.compile(rf"(?:^|[;\r\n]|\*/)[ \t\f\v]*{_ENDING}", re.IGNORECASE)
 _BIND: Final = ord("B")
 _EXECUTE: Final = ord("E")
 _BODY_OFFSET: Final = 5
@@ -33,9 +31,12 @@ _BODY_OFFSET: Final = 5
 
 def may_end_block(text: str) -> bool:
     """Tell by its words whether a text is worth parsing to find the end of a block."""
-    if ";" in text[:-2] and _ANY_STATEMENT.search(text):
-        return True
-    return len(text) <= PARSED_CHARACTERS_MAX and _FIRST_WORD.match(text) is not None
+    return bool((";" in text[:-2] or _FIRST_WORD.match(text)) and _ANY_STATEMENT.search(text))
+
+
+def parses_alike(text: str) -> bool:
+    """Tell whether a text has the same statements in every client encoding and string syntax."""
+    return text.isascii() and "\\" not in text
 
 
 def needs_parsing(text: str) -> bool:
@@ -67,23 +68,27 @@ def count_to_end(statements: Sequence[Statement | None] | None) -> int:
 class BlockEndWatch:
     """Follows the messages of an extended batch while they arrive."""
 
-    __slots__ = ("_portals", "_session", "found")
+    __slots__ = ("_is_blind", "_portals", "_session", "found")
 
     def __init__(self, session: SessionContext) -> None:
         self.found: Statement | None = None
         self._session = session
+        self._is_blind = False
+        """A portal of an earlier batch has run, which may have ended the block."""
         self._portals: dict[bytes, Statement | None] = {}
 
     def is_end(self, raw: bytes, parsed: Mapping[str, tuple[str, tuple[int, ...]]]) -> bool:
         """Take a message. ``parsed`` has the texts of the batch's Parse messages so far."""
-        if raw[0] not in (_BIND, _EXECUTE):
+        if raw[0] not in (_BIND, _EXECUTE) or self._is_blind:
             return False
         portal_end = raw.find(0, _BODY_OFFSET)
         portal = raw[_BODY_OFFSET:portal_end]
         if raw[0] == _BIND:
             name = raw[portal_end + 1 : raw.find(0, portal_end + 1)].decode(errors="replace")
             self._portals[portal] = self._statement(name, parsed)
-        elif changes_transaction(statement := self._portals.get(portal))[1]:
+        elif portal not in self._portals:
+            self._is_blind = True
+        elif changes_transaction(statement := self._portals[portal])[1]:
             self.found = statement
         return self.found is not None
 

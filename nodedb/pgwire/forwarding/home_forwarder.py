@@ -316,10 +316,11 @@ class HomeForwarder:
         if not self._take_next(batch, messages, byte_count):
             await self._wire.wait_input()
             return True
+        raw = batch.kept[0]
         is_answered = await self._send_next(batch)
         while batch.has_rest:
             assert type(messages[0]) is m.Query
-            batch, is_answered = await self._go_on_with(messages[0], batch), True
+            batch, is_answered = await self._go_on_with(messages[0], raw, batch), True
         return is_answered
 
     def _take_next(
@@ -334,7 +335,7 @@ class HomeForwarder:
                 batch.statements = statements_among(self._front, messages)
                 count = block_ends.count_to_end(batch.statements) if may_cut else 0
             is_simple = type(messages[0]) is m.Query
-            if count and is_simple:
+            if count and is_simple and block_ends.parses_alike(batch.text):
                 batch.stop_at_block_end(0)
             is_whole = not count or is_simple or home_batches.only_commits(batch.statements)
         if is_whole:
@@ -347,7 +348,7 @@ class HomeForwarder:
         is_in_block = self._session.block.forwarded_state != "idle"
         return is_in_block and self._recovery.is_supported and not self._pinned
 
-    async def _go_on_with(self, query: m.Query, head: HomeBatch) -> HomeBatch:
+    async def _go_on_with(self, query: m.Query, raw: bytes, head: HomeBatch) -> HomeBatch:
         """Run the statements of a simple query that follow the end of a block."""
         session = self._session
         assert head.statement_range is not None
@@ -355,12 +356,15 @@ class HomeForwarder:
         assert start is not None
         if self._is_away:
             batch.started_at = self._forwarding.clock.monotonic()
-            batch.add_packet(head.as_sent(), is_simple=True)
+            batch.add_packet(raw, is_simple=True)
+            batch.cancel = head.cancel
             batch.is_kept = False  # Its first statements must not run again.
             batch.statements = statements_among(self._front, [query])
             batch.stop_at_block_end(start)
             await self._send_next(batch)
             return batch
+        if head.cancel is not None:
+            raise head.cancel
         self._cycle.is_amid_batch = True
         seconds = budget_seconds(session.settings.statement_timeout_ms)
         await self._forwarding.retry.until_served(seconds, session.interrupts)
@@ -516,7 +520,7 @@ class HomeForwarder:
                     await self._end(link, batch, outcome)
                     return True
                 answer = await self._settle(link, batch, outcome)
-                if not answer:
+                if not answer or batch.is_cut:
                     self._take_interrupt(batch)
                 batch.has_effects = link.has_effects
                 was_sent = type(outcome) is not f.RefusalHeader or outcome.is_open
@@ -768,7 +772,8 @@ class HomeForwarder:
         is_part = batch.watch is not None or batch.statement_range is not None
         if not is_part and home_batches.only_commits(batch.statements):
             return self._session.block.forwarded_state == "open"
-        batch.ends_in_commit = self._may_cut()
+        is_first_end = block_ends.count_to_end(batch.statements) == len(batch.statements or ())
+        batch.ends_in_commit = self._may_cut() and (is_first_end or batch.watch is not None)
         return batch.ends_in_commit
 
     def _rely_on_slot(self, batch: HomeBatch) -> None:

@@ -220,7 +220,9 @@ def _answer_from(cycle: QueryCycle, front: Session, batch: HomeBatch, recorded: 
     """Finish the answer of a write outside a block that has committed."""
     session = front.context
     new_names = [name for name in batch.named if name not in session.prepared]
-    take_recorded(session, recorded)
+    for name in batch.closed_names:
+        session.prepared.pop(name, None)
+    take_recorded(session, recorded, is_told=False)
     if recorded.is_partial:
         if not batch.has_relayed:  # The client takes the error for that of its Parse messages.
             for name in new_names:

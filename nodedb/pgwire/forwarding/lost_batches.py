@@ -61,11 +61,11 @@ def fail_lost_block(
     raise LeaderChanged
 
 
-def take_recorded(session: SessionContext, recorded: f.Recorded) -> None:
+def take_recorded(session: SessionContext, recorded: f.Recorded, *, is_told: bool = True) -> None:
     """Give a session the state in a commit's record, or end it if the record lacks a part."""
     if recorded.pinned:
         raise pinned_lost(recorded.pinned, may_have_committed=True)
-    state.take_recorded(session, recorded)
+    state.take_recorded(session, recorded, is_told=is_told)
 
 
 def keep_parsed_of(session: SessionContext, batch: ClientBatch) -> None:

@@ -48,7 +48,7 @@ async def pass_on(wire: ClientWire, link: ForwardingLink, batch: ClientBatch) ->
         if header is not None:
             return header
         if kind == f.COPY_IN:
-            batch.is_copying = True
+            batch.is_copying = batch.is_simple or not batch.is_cut  # Else its rows have left.
         elif kind == f.SKIP:
             batch.skip_to_sync()
         elif kind == f.TURN:

@@ -662,8 +662,8 @@ class Settings:
             _restore(session, entry.name, entry.session)
         return SettingsState(self._defaults.copy(), session, {}, (), tuple(self._custom))
 
-    def restore(self, state: SettingsState) -> None:
-        """Take over what another node's ``export`` gave, which has told the client of it."""
+    def restore(self, state: SettingsState, *, is_told: bool = True) -> None:
+        """Take over what another node's ``export`` gave. ``is_told``: the client knows of it."""
         before = {**self._defaults, **self._session, **self._local}
         self._defaults = state.defaults
         self._session = state.session
@@ -678,7 +678,8 @@ class Settings:
         if after.get("role", "none") != "none":
             # A session that starts as another role has the same value before and after.
             self.refresh("role")
-        self.take_changes()
+        if is_told:
+            self.take_changes()
 
     # What hot paths read
 

@@ -338,9 +338,11 @@ class Liveness:
 
     async def announce_key_changes(self, epoch: int) -> None:
         """Have the log say that an epoch updates primary keys, unless it does. Raises 57P03."""
-        record = self._host.cluster.live_epochs.get(epoch)
-        if record is not None and record.keeps_keys:
-            await self._ask_server(m.AnnounceKeyChanges(epoch), CALL_SECONDS)
+        while (record := self._host.cluster.live_epochs.get(epoch)) and record.keeps_keys:
+            with contextlib.suppress(LeaderChanged, StatementCompletionUnknown):
+                await self._ask_server(m.AnnounceKeyChanges(epoch), CALL_SECONDS)
+                return
+            await self._calls.pause()
 
     def suspect(self, epoch: int) -> None:
         """Tell the leader that an epoch is awaited. The leader ends it if its process is silent."""

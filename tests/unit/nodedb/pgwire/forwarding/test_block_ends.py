@@ -1,12 +1,13 @@
 """A batch that ends its forwarded block is answered as by one server (PROTOCOL rule 207)."""
 
 import pytest
-from forwarding_world import FLUSH, SYNC, World, bind, execute, message, parse, query
+from forwarding_world import FLUSH, SYNC, World, bind, copy_data, execute, message, parse, query
 
 CHANGE = "UPDATE t SET n = n + 10 WHERE id = 2"
 AFTER = "UPDATE t SET n = n + 100 WHERE id = 3"
 BROKEN = "INSERT INTO t VALUES (4, 1), (5, 1)"
 """The COMMIT after it fails."""
+COPY, COPY_DONE = "COPY t FROM STDIN", message("c")
 
 
 def step(text):
@@ -30,6 +31,10 @@ SETTLED = {
     "a pipeline with blocks": [steps("COMMIT", "BEGIN", AFTER, "COMMIT", "BEGIN") + SYNC],
     "a pipeline with a Close": [steps(CHANGE, "COMMIT") + message("C", b"Sold\0") + SYNC],
     "a pipeline with a rollback": [steps("ROLLBACK", AFTER) + SYNC],
+    "a Close before it": [
+        message("C", b"Sold\0") + steps("COMMIT", AFTER) + parse("", "old") + SYNC
+    ],
+    "a long comment": [steps(f"/* {'x' * 3000} */ COMMIT", "BEGIN", AFTER, "COMMIT") + SYNC],
     "a stream": [step(CHANGE), step("COMMIT") + SYNC],
     "a stream with a late Sync": [step(CHANGE), step("COMMIT") + FLUSH, step(AFTER), SYNC],
     "a prepared COMMIT": [
@@ -48,6 +53,21 @@ CHAINED = {
     "extended": [steps(CHANGE, "COMMIT AND CHAIN") + SYNC],
 }
 OTHERS = {
+    "another syntax of strings": [
+        query("SET LOCAL standard_conforming_strings = off; SET LOCAL escape_string_warning = off"),
+        query(r"COMMIT; SELECT length('a\'); DELETE FROM t; --')"),
+    ],
+    "another encoding": [
+        query("SET client_encoding = LATIN1; COMMIT AND CHAIN; SELECT length('é')")
+    ],
+    "two COPYs": [
+        query(f"{COPY}; COMMIT AND CHAIN; {COPY}; COMMIT"),
+        copy_data("7\t7\n") + COPY_DONE,
+        copy_data("8\t8\n") + COPY_DONE,
+    ],
+    "rows ahead of their COPY": [
+        steps(BROKEN, COPY) + copy_data("7\t7\n") + COPY_DONE + steps("COMMIT", AFTER) + SYNC
+    ],
     "a syntax error": [query(f"{CHANGE}; COMMIT; SELEKT")],
     "chains": [query(f"COMMIT AND CHAIN; {AFTER}; COMMIT AND CHAIN; {CHANGE}; COMMIT; SELECT 1")],
     "a chain in a pipeline": [steps("COMMIT AND CHAIN", AFTER) + SYNC],
@@ -125,3 +145,44 @@ def test_a_block_that_begins_behind_a_commit_outlives_its_upstream():
     world.lose(1)
     world.elect(3)
     assert _outcome(world, client, client.send(query("COMMIT")))[1] == ["1001", "2000", "3100"]
+
+
+def _lose_answer(world, client, *packets):
+    world.upstream.mute()
+    client.send(*packets)
+    world.lose(1)
+    world.elect(3)
+    return _outcome(world, client, client.take())[0]
+
+
+def test_a_commit_behind_an_overlooked_one_is_in_doubt():
+    world, client = _in_block()
+    client.send(bind(statement="end", portal="p"), SYNC)
+    client.send(step(CHANGE))
+    answers = _lose_answer(world, client, execute("p") + steps("BEGIN", AFTER, "COMMIT") + SYNC)
+    assert answers[0].startswith("E ERROR 40003")
+
+
+def test_a_recorded_setting_is_reported():
+    world, client = _in_block()
+    answers = _lose_answer(world, client, query("SET application_name = x; COMMIT"))
+    assert answers == ["C SET", "C COMMIT", "S application_name=x", "Z I"]
+
+
+def test_a_cancel_during_the_commit_stops_the_rest():
+    world, client = _in_block()
+    world.upstream.mute()
+    client.send(query(f"COMMIT; {AFTER}"))
+    client.session.context.cancel("canceling statement due to user request")
+    answers = _lose_answer(world, client)
+    assert [each[:13] for each in answers] == ["C COMMIT", "E ERROR 57014", "Z I"]
+
+
+def test_an_error_that_was_never_told_skips_nothing(monkeypatch):
+    world, client = _in_block()
+    world.client(1).run("BEGIN; SELECT FROM t WHERE id = 2 FOR UPDATE")
+    client.run("SAVEPOINT s")
+    upstream = client.upstream_session
+    monkeypatch.setattr(upstream, "end_batch", world.upstream.mute)
+    client.send(steps("SELECT FROM t WHERE id = 2 FOR UPDATE NOWAIT", "COMMIT", AFTER) + SYNC)
+    assert _lose_answer(world, client)[-2:] == ["C UPDATE 1", "Z I"]

@@ -13,6 +13,7 @@ from forwarding_world import (
     query,
 )
 
+from nodedb.kv.leader.lock_hand_over import AHEAD_KEYS, HandOverAttempt
 from nodedb.kv.log_commands import Outcome, RowWrites
 from nodedb.kv.requests import request as r
 from nodedb.pgwire.repeated_block import RepeatedBlock
@@ -475,3 +476,26 @@ def test_claimed_locks_travel_with_the_lead_until_their_heir_comes(world, monkey
     world.elect(2)
     is_due.set_result(None)
     assert ask(client, "COMMIT") == ["C COMMIT", "Z I"]
+
+
+def test_locks_that_were_logged_ahead_travel_under_their_new_lease(world, monkeypatch):
+    client, old, new = world.client(), world.upstream, world.servers[2]
+    ask(world.client(1), f"INSERT INTO u SELECT generate_series(0, {AHEAD_KEYS})")
+    ask(client, "BEGIN")
+    client.forward("UPDATE u SET n = 1")
+    finish_commits = HandOverAttempt._finish_commits
+
+    async def break_the_stream(attempt, is_writing):
+        client.upstream_session.abort("the stream breaks")
+        await attempt._state.pause(0.02)
+        await finish_commits(attempt, is_writing)
+
+    monkeypatch.setattr(RepeatedBlock, "start", lambda _: Waiter())
+    monkeypatch.setattr(HandOverAttempt, "_finish_commits", break_the_stream)
+    transfer = partial(old.replicator.transfer_leadership, 1, 3)
+    old.groups.leaseholders[1].hand_over.begin(3, transfer, bool, bool, lambda: True)
+    new.links.may_campaign = True
+    world.wait_for(lambda: new.leads(1))
+    world.elect(3)
+    rival = ask(world.client(3), "SELECT FROM u WHERE id = 1 FOR UPDATE NOWAIT")
+    assert rival[-2].startswith("E ERROR 55P03")
